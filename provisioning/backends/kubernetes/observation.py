@@ -78,7 +78,7 @@ class Observation:
         return replace(
             absent,
             exists=True,
-            nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims}))),
+            nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
             drift=self._objects.drift,
             available=healthy_partitions == self._desired.size.partitions,
             healthy_partitions=healthy_partitions,
@@ -124,13 +124,26 @@ class Observation:
         return range(min(self._workload.replicas, self._desired.size.nodes))
 
     @property
+    def _coming_nodes(self) -> set[int]:
+        """The nodes whose pod Kubernetes is about to create as desired, next to other pods.
+
+        They count as running. A start would change nothing, and three of them would fail a rollout.
+        """
+        if not self._workload.staying_pods or not self._is_current(self._workload.template):
+            return set()
+        return set(self._expected_nodes) - self._pods.keys()
+
+    @property
     def _are_pods_current(self) -> bool:
         """Whether there are pods, and all were started with the desired configuration and data.
 
         A repair writes the pod template. A change must not reach the template before the planner restarts a node.
         """
-        pods, desired = self._workload.staying_pods.values(), self._desired
-        return bool(pods) and all(pod.digest == desired.digest and pod.has_data(desired.data) for pod in pods)
+        pods = self._workload.staying_pods.values()
+        return bool(pods) and all(map(self._is_current, pods))
+
+    def _is_current(self, pod: Pod) -> bool:
+        return pod.digest == self._desired.digest and pod.has_data(self._desired.data)
 
     def _state(self, node_id: int) -> NodeState:
         return self._objects.nodes.get(node_id, NodeState())
@@ -160,7 +173,7 @@ class Observation:
         has_desired_data = not started.raw or started.has_data(self._desired.data)
         node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
         if pod is None:
-            return node
+            return replace(node, running=node_id in self._coming_nodes)
         return replace(
             node,
             running=True,

@@ -12,7 +12,8 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.planner import RetireNodes, next_action
+from provisioning.enums import StepKind
+from provisioning.planner import RetireNodes, StartEngine, Wait, next_action
 from provisioning.spec import DesiredCluster, ObservedCluster, TaskState
 from tests.provisioning.backends import test_kubernetes_observation as single
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
@@ -89,6 +90,16 @@ def test_a_claim_without_a_pod_is_retired() -> None:
     observed = observation(workload_of(READY, READY, READY, claims=5), SERVING, SERVING, SERVING).report()
 
     assert next_action(DESIRED, observed) == RetireNodes((3, 4))
+
+
+def test_a_pod_that_kubernetes_is_about_to_create_needs_no_start() -> None:
+    outdated, current = workload_of(READY, READY), workload_of(READY, READY)
+    assert current.stateful_set is not None
+    current.stateful_set["spec"]["template"] = READY
+
+    assert next_action(DESIRED, observation(current, SERVING, SERVING).report()) == Wait(StepKind.AWAIT_HEALTHY)
+    assert isinstance(next_action(DESIRED, observation(outdated, SERVING, SERVING).report()), StartEngine)
+    assert next_action(DESIRED, observation(replace(current, pods={})).report()) == StartEngine((0, 1, 2))
 
 
 def test_drift_is_not_checked_while_any_pod_is_outdated() -> None:

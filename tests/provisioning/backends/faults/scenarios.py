@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from provisioning import planner
-from provisioning.enums import StepKind
 from provisioning.models import Cluster, Operation
 from provisioning.planner import next_action
 from provisioning.spec import Lifecycle
@@ -114,6 +113,4 @@ def run_with_crashes(
 
 def is_timing_dependent(step: Step) -> bool:
     """Return whether this step only occurs if the region is slow enough."""
-    # In a rolling restart, Kubernetes usually replaces a pod before the planner sees that it is missing.
-    is_replacement = isinstance(step, planner.StartEngine) and step.step is StepKind.ROLLING_RESTART
-    return is_replacement or isinstance(step, planner.Wait)
+    return isinstance(step, planner.Wait)
