@@ -115,7 +115,7 @@ test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with F
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
-chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the testbed (root; 20 minutes)
+chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the testbed (root; 25 minutes)
 
 # These tests kill and freeze Kubernetes components, so they always start their own testbed.
 chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
