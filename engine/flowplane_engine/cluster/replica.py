@@ -83,8 +83,11 @@ class ClusterReplica(Replica):
         self._snapshot_positions = self.snapshotting.position, self.snapshots.covered_position
 
     def direct(self, highest_position: int, *, should_lead: bool) -> None:
-        """Tell a follower how far other nodes have got, and whether it should take over."""
+        """Tell this replica how far other nodes have got, and whether it should take over."""
         self._highest_position, self._should_lead = highest_position, should_lead
+        if self._is_lagging and not self.log.is_appending:
+            # A successor may have come and gone unheard. An idle leader would never notice, and miss its timers.
+            self.step_down()
         if should_lead or not self.is_current or self.watch.doubts or self._is_lagging:
             self._wake.set()
 

@@ -37,6 +37,7 @@ class ReplicatedLog(Log):
         current_servers: the names of the servers whose replicas were up to date then.
         missing_servers: those that were silent or far behind. Under load a server is often in neither set.
         may_append: cleared while a backup looks for the ends of all logs.
+        is_appending: other nodes may see the next record before this one learns that it was written.
     """
 
     def __init__(self, connection: Connection, partition: int, last_record: LastRecord, replicas: int) -> None:
@@ -45,6 +46,7 @@ class ReplicatedLog(Log):
         self.end: int | None = None
         self.current_servers: set[str] = set()
         self.missing_servers: set[str] = set()
+        self.is_appending = False
         self.may_append = asyncio.Event()
         self._last_record = last_record
         self._replicas = replicas
@@ -90,7 +92,11 @@ class ReplicatedLog(Log):
     async def append(self, record: bytes) -> None:
         """See `Log`."""
         await self.may_append.wait()
-        await super().append(record)
+        self.is_appending = True
+        try:
+            await super().append(record)
+        finally:
+            self.is_appending = False
 
     async def start(self, *, replaces: bool = False) -> None:
         """Create the log, for records that follow `last_position`. Raises `LogUnavailable`."""

@@ -6,12 +6,14 @@ import random
 import shutil
 import signal
 import time
+from contextlib import ExitStack
 
 import grpc
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.backup.test_rollback import later_release
+from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 
@@ -135,6 +137,28 @@ def test_a_deposed_leader_does_not_answer_from_its_old_state(tmp_path):
             held = cluster.nodes[old].gateway.CancelProcessInstance.future(request, wait_for_ready=True)
 
         assert held.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
+
+
+def test_a_leader_that_has_missed_its_successor_altogether_does_not_hold_up_timers(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.deploy(process(start(), catch("wait", timer("PT8S")), service_task("pay"), end()))
+        old = cluster.wait_until_healthy()[1]
+        with ExitStack() as bystander_paused, ExitStack() as old_paused:
+            old_paused.enter_context(cluster.paused(old))
+            # Otherwise it would find its successor's heartbeats in its connection.
+            cluster.nodes[old].log_server().kill()
+            cluster.wait_until(lambda: cluster.leaders()[1] not in {None, old})
+            key = cluster.create()
+            cluster.wait_until_equal()
+            successor = cluster.wait_until(lambda: (leader := cluster.leaders()[1]) is not None and [leader])[0]
+            (bystander,) = {0, 1, 2} - {old, successor}
+            bystander_paused.enter_context(cluster.paused(bystander))
+            cluster.nodes[successor].kill()
+            old_paused.close()
+            cluster.wait_until(lambda: cluster.nodes[old].errors.count("log_server_connected") > 1)
+
+        # A waiting poll appends nothing, so it does not tell the old leader that it was deposed.
+        assert cluster.wait_for_jobs("pay", [key])
 
 
 def test_a_minority_says_so_and_acknowledges_nothing(cluster):
