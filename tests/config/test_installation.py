@@ -765,6 +765,8 @@ def test_connected_processes_are_listed_and_block_the_restore(
 def test_force_terminates_connections(installation: Installation, saved: Path, reset_database: None) -> None:
     insert_event(installation, "lost")
     with installation.connect("flowplane_app") as web, installation.connect("flowplane_system") as worker:
+        # On a busy machine the role's own limit would end the transaction before the restore does.
+        worker.execute("SET idle_in_transaction_session_timeout = 0")
         worker.autocommit = False
         worker.execute("SELECT pg_advisory_xact_lock(1)")  # leaves a transaction open
         result = installation.run(*installation.restore_arguments(saved, "--force"))

@@ -106,7 +106,8 @@ class ClusterLogServer(LogServer):
 
     async def check(self, logs: Sequence[ReplicatedLog]) -> None:
         """Find out whether the server has caught up. Both it and each log's leading server must say so."""
-        if any(self.name in log.missing_servers for log in logs):
+        if self.is_current and any(self.name in log.missing_servers for log in logs):
+            logger.warning("log_server_lags details=%s", self.folder / "server.log")
             self.is_current = False
         if self.is_current or not self.is_running or not all(self.name in log.current_servers for log in logs):
             return

@@ -79,7 +79,7 @@ def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
         for node_id in (2, 1, 0):
             replace(node_id, later_release())
         assert [node.status()["version"] for node in cluster.nodes.values()] == ["1.1.1"] * 3 + ["1.1.0"]
-        assert 3 in cluster.leaders().values()
+        assert "leading partition" in cluster.nodes[3].errors
         assert cluster.nodes[3].stop() == 0
         load.advance()
         for node_id in (2, 1, 0):
@@ -99,9 +99,7 @@ def test_a_node_whose_log_server_hangs_answers_but_is_not_ready(cluster):
     try:
         for call in [cluster.nodes[2].gateway.CreateProcessInstance.future(large, timeout=200) for _ in range(6)]:
             assert call.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
-        cluster.wait_until(
-            lambda: cluster.nodes[2].status().items() >= {"state": "starting", "nodes": [0, 1, 2]}.items()
-        )
+        cluster.wait_until(lambda: "log_server_lags" in cluster.nodes[2].errors)
         key = cluster.create(node_id=2)
         assert cluster.nodes[2].request("/readyz")[0] == 503
     finally:

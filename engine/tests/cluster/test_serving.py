@@ -23,11 +23,20 @@ def deploy(cluster, name, *path):
     cluster.deploy(process(start(), *path, service_task("task", name), end(), process_id=name))
 
 
-def create_everywhere(cluster, name, variables=lambda _: {}):
-    """Start instances until every partition has at least two, and return them by their numbers."""
-    keys = {}
+def create_everywhere(cluster, name):
+    """Start orders until every partition has at least two, and return them by their numbers.
+
+    Each attempt has its own number, because one with an unclear outcome may have started an instance too.
+    """
+    keys, attempts = {}, []
+
+    def make_variables():
+        attempts.append(len(attempts))
+        return {"order": f"order-{attempts[-1]}"}
+
     while any([partition_of_key(key) for key in keys.values()].count(it) < 2 for it in (1, 2, 3)):
-        keys[len(keys)] = cluster.create(variables(len(keys)), name)
+        key = cluster.create(make_variables, name)
+        keys[attempts[-1]] = key
     return keys
 
 
@@ -61,7 +70,7 @@ def test_one_node_deploys_starts_and_completes_on_all_partitions(cluster, node_i
 
 def test_messages_reach_instances_on_other_partitions(cluster):
     deploy(cluster, "ship", receive_task("pay", message("paid", "=order")))
-    keys = create_everywhere(cluster, "ship", lambda number: {"order": f"order-{number}"})
+    keys = create_everywhere(cluster, "ship")
 
     for number in keys:
         cluster.publish("paid", f"order-{number}", {"paid": number})
