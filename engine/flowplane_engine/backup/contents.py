@@ -7,15 +7,21 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine import __version__
+
 if TYPE_CHECKING:
     from pathlib import Path
 
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
+# docs/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
+BACKUP_FORMAT: Final = 3
+# What a chain's first segment has in place of its predecessor's digest.
+NO_DIGEST: Final = "0" * 64
 
 
 class StoredFile(msgspec.Struct, frozen=True):
-    """A file of a backup, as it was written."""
+    """A file of a backup of format 1 or 2, as it was written."""
 
     size: int
     sha256: str
@@ -34,12 +40,52 @@ def file_names(partition: int) -> tuple[str, str]:
     return f"snapshot{suffix}", f"log{suffix}"
 
 
-class Manifest(msgspec.Struct, omit_defaults=True):
-    """The metadata of a backup. It contains no workflow data.
+class Chain(msgspec.Struct):
+    """The segments that a manifest refers to (`backup.segments`).
 
     Attributes:
-        taken_at: when the backup started, in milliseconds since 1970.
+        since: the time of the first segment, in milliseconds since 1970.
+        first_ends: each log's position in the first segment.
+        checksums: of each log's last record, by which a node knows that its log continues the chain.
+        size, snapshot_size: the bytes of all files and of the snapshots among them, unpacked.
+    """
+
+    chain: str
+    since: int
+    snapshot_size: int
+    first_ends: list[int]
+    checksums: list[int | None] = []
+    segments: int = 0
+    digest: str = NO_DIGEST
+    size: int = 0
+
+
+class Counts(msgspec.Struct, frozen=True):
+    """What was running from a time on. Called instances do not count, and `processes` counts versions."""
+
+    at: int
+    instances: int
+    jobs: int
+    timers: int
+    subscriptions: int
+    incidents: int
+    processes: int
+
+
+class _AnyManifest(msgspec.Struct):
+    """The manifest fields common to all releases."""
+
+    format: int
+
+
+class Manifest(msgspec.Struct, omit_defaults=True):
+    """The metadata of a backup or a restore point. It contains no workflow data.
+
+    Attributes:
+        taken_at: it has every command that was acknowledged before this time, in milliseconds since 1970.
         snapshot_position, position: those of the first partition, as in `PartitionContent`.
+        counts: from the previous manifest on.
+        until: a restore leaves out the records after this time.
     """
 
     format: int
@@ -49,6 +95,35 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     position: int
     files: dict[str, StoredFile] = {}
     further_partitions: list[PartitionContent] = []
+    archive: Chain | None = None
+    counts: list[Counts] = []
+    until: int | None = None
+
+    @classmethod
+    def begin(cls, chain: Chain, contents: list[PartitionContent]) -> Manifest:
+        """Return a manifest for these partitions, as of the chain's beginning."""
+        first, *further = contents
+        positions = first.snapshot_position, first.position
+        return cls(BACKUP_FORMAT, __version__, chain.since, *positions, further_partitions=further, archive=chain)
+
+    @classmethod
+    def decode(cls, content: bytes) -> Manifest:
+        """Read a manifest from the store. Raises `TransferFailed`."""
+        try:
+            if msgspec.json.decode(content, type=_AnyManifest).format > BACKUP_FORMAT:
+                raise TransferFailed(Reason.NEWER_FORMAT)
+            return msgspec.json.decode(content, type=cls)
+        except (msgspec.MsgspecError, UnicodeError):
+            raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+
+    def encode(self) -> bytes:
+        """Return the manifest as JSON."""
+        return msgspec.json.encode(self)
+
+    @property
+    def ends(self) -> dict[int, int]:
+        """Each partition's last position."""
+        return {partition: content.position for partition, content in self.partitions.items()}
 
     @property
     def partitions(self) -> dict[int, PartitionContent]:
@@ -67,7 +142,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
 
     def write(self, folder: Path) -> None:
         """Write the manifest to a backup folder."""
-        (folder / MANIFEST).write_bytes(msgspec.json.encode(self))
+        (folder / MANIFEST).write_bytes(self.encode())
 
 
 class Reason(StrEnum):
@@ -78,6 +153,7 @@ class Reason(StrEnum):
     STORE_REFUSED = "store_refused"
     NUMBER_TAKEN = "number_taken"
     BACKUP_MISSING = "backup_missing"
+    TIME_NOT_ARCHIVED = "time_not_archived"
     BACKUP_DAMAGED = "backup_damaged"
     NEWER_FORMAT = "newer_format"
     OTHER_PARTITIONS = "other_partitions"

@@ -1,20 +1,18 @@
-"""Replays a backup's logs up to positions that fit together.
+"""Replays a backup's logs up to a time, and to positions that fit together.
 
-A backup holds all logs as of one moment, unless a deposed log server has reported an outdated end. One log may then
-record a request that its sender's log lacks, which would take effect twice or never. Such a batch is left out, with all
-that follows it.
+One log may record a request that its sender's log lacks, which would take effect twice or never: two nodes' clocks
+differ, or a deposed log server has reported an outdated end. Such a batch is left out, with all that follows it.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.events import RequestReceived, RequestsDelivered
 from flowplane_engine.node.records import RecordReader
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.state import State
@@ -22,25 +20,34 @@ if TYPE_CHECKING:
     from flowplane_engine.node.replay import Replay
 
 
-def replay_together(replays: Mapping[int, Replay], records: Mapping[int, Iterable[bytes]]) -> None:
-    """Apply the records that follow each partition's snapshot, as far as their causes are among them."""
+def read_batches(
+    records: Iterable[bytes], after: int, until: int | None = None, first_end: int = 0
+) -> Iterator[tuple[int, StoredBatch]]:
+    """Yield each batch with its position, and stop at the first one that is later than `until`.
+
+    Batches up to `first_end` count whatever their time, because other partitions' snapshots may depend on them.
+    """
+    reader = RecordReader()
+    for position, record in enumerate(records, after + 1):
+        if (batch := reader.read(record)) is None:
+            continue
+        if until is not None and batch.time > until and position > first_end:
+            return
+        yield position, batch
+
+
+def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterator[tuple[int, StoredBatch]]]) -> None:
+    """Apply the batches that follow each partition's snapshot, as far as their causes are among them."""
     states = {partition: replay.engine.state for partition, replay in replays.items()}
-    pending = {partition: _read_batches(records[partition], replay.position) for partition, replay in replays.items()}
+    upcoming = {partition: next(batches[partition], None) for partition in replays}
     has_advanced = True
     while has_advanced:
         has_advanced = False
-        for partition, batches in pending.items():
-            while batches and _has_causes(batches[0][1], partition, states):
-                replay = replays[partition]
-                replay.position, batch = batches.popleft()
-                replay.apply_batch(batch)
-                has_advanced = True
-
-
-def _read_batches(records: Iterable[bytes], after: int) -> deque[tuple[int, StoredBatch]]:
-    reader = RecordReader()
-    read = ((position, reader.read(record)) for position, record in enumerate(records, after + 1))
-    return deque((position, batch) for position, batch in read if batch is not None)
+        for partition, replay in replays.items():
+            while (found := upcoming[partition]) is not None and _has_causes(found[1], partition, states):
+                replay.position = found[0]
+                replay.apply_batch(found[1])
+                upcoming[partition], has_advanced = next(batches[partition], None), True
 
 
 def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State]) -> bool:

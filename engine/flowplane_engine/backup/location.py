@@ -1,15 +1,16 @@
-"""Backup store settings and backup names."""
+"""Backup store settings, the names of what can be restored, and the keys of the objects in a bucket."""
 
 from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 BACKUP_PREFIX: Final = re.compile(r"[\w-][\w.-]*(?:/[\w-][\w.-]*)*", re.ASCII)
-_NAME: Final = re.compile(rf"({BACKUP_PREFIX.pattern})/(\d{{1,18}})", re.ASCII)
-# Part of every backup's key, whatever its partitions.
-_FOLDER: Final = 1
+_NAME: Final = re.compile(rf"({BACKUP_PREFIX.pattern})(?:/(\d{{1,18}})|@(.+))", re.ASCII)
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MILLISECOND: Final = timedelta(milliseconds=1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,23 +27,71 @@ class StoreSettings:
 
 
 @dataclass(frozen=True, slots=True)
-class BackupName:
-    """One backup in a bucket, written as `PREFIX/NUMBER`."""
+class Source:
+    """What a restore starts from: the backup `PREFIX/NUMBER`, or the archived log as of `PREFIX@TIME`."""
 
     prefix: str
-    number: int
+    number: int = 0
+    time: int | None = None
 
     @classmethod
-    def parse(cls, text: str) -> BackupName:
+    def parse(cls, text: str) -> Source:
         """Read a name, or raise `ValueError`."""
         found = _NAME.fullmatch(text)
         if found is None:
-            raise ValueError(f"{text!r} is not PREFIX/NUMBER")
-        return cls(found[1], int(found[2]))
-
-    def key_of(self, file: str) -> str:
-        """Return the S3 object key for one of the backup's files."""
-        return f"{self.prefix}/{_FOLDER}/{self.number}/{file}"
+            raise ValueError(f"{text!r} is not PREFIX/NUMBER or PREFIX@TIME")
+        return cls(found[1], int(found[2])) if found[2] else cls(found[1], time=_parse_time(found[3]))
 
     def __str__(self) -> str:
-        return f"{self.prefix}/{self.number}"
+        if self.time is None:
+            return f"{self.prefix}/{self.number}"
+        return f"{self.prefix}@{to_datetime(self.time).isoformat(timespec='milliseconds').replace('+00:00', 'Z')}"
+
+
+def _parse_time(text: str) -> int:
+    try:
+        # A time without a zone cannot be subtracted.
+        moment = (datetime.fromisoformat(text) - _EPOCH) // _MILLISECOND
+        to_datetime(moment)
+    except (ValueError, TypeError, OverflowError):
+        raise ValueError(f"{text!r} is not a time with its zone, such as 2026-12-24T14:03Z") from None
+    return moment
+
+
+def to_datetime(time: int) -> datetime:
+    """Convert milliseconds since 1970."""
+    return _EPOCH + time * _MILLISECOND
+
+
+@dataclass(frozen=True, slots=True)
+class Keys:
+    """The keys under one prefix. They are a stored format, which the control plane reads too."""
+
+    prefix: str
+
+    @property
+    def backups(self) -> str:
+        """The folder with one folder for each backup's number."""
+        return f"{self.prefix}/1/"
+
+    @property
+    def points(self) -> str:
+        """The folder with one folder for each day's restore points."""
+        return f"{self.prefix}/points/"
+
+    def backup(self, number: int) -> str:
+        """Return a backup's folder."""
+        return f"{self.backups}{number}/"
+
+    def chain(self, name: str) -> str:
+        """Return the folder of a chain's segments."""
+        return f"{self.prefix}/archive/{name}/"
+
+    def point(self, time: int, chain: str) -> str:
+        """Return a restore point's key. Keys sort by time."""
+        return f"{self.points_from(time)}_{chain}.json"
+
+    def points_from(self, time: int) -> str:
+        """Return a text that sorts before the restore points from this time on, and after all earlier ones."""
+        moment = to_datetime(time)
+        return f"{self.points}{moment.date().isoformat()}/{moment:%H%M%S}.{time % 1000:03}"

@@ -8,9 +8,9 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
-from flowplane_engine.backup.cut import replay_together
-from flowplane_engine.backup.location import BackupName
-from flowplane_engine.backup.transfer import Transfer
+from flowplane_engine.backup.cut import read_batches, replay_together
+from flowplane_engine.backup.location import Source
+from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.files import rename_durably
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
@@ -41,6 +41,7 @@ _FAILURES: Final = {
     Reason.STORE_REFUSED: (Problem.STORE_UNAVAILABLE, "the store refuses the keys, or has no such bucket"),
     Reason.NODE_FAILED: (Problem.STORE_UNAVAILABLE, "the process that fetched it failed"),
     Reason.BACKUP_MISSING: (Problem.BACKUP_UNUSABLE, "the store has no such backup"),
+    Reason.TIME_NOT_ARCHIVED: (Problem.BACKUP_UNUSABLE, "the archived log does not cover that time"),
     Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
     Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
     Reason.OTHER_PARTITIONS: (Problem.BACKUP_UNUSABLE, "it has another number of partitions"),
@@ -73,8 +74,8 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
     versions.delete(versions.fetched)
     folder = versions.make_scratch_folder()
     try:
-        backup = BackupName.parse(requested.backup)
-        await Transfer("download", settings.store, backup, str(folder), settings.disk_reserve_bytes).run()
+        download = Download(Source.parse(requested.backup), settings.disk_reserve_bytes)
+        await Transfer(download, settings.store, str(folder)).run()
         if len(Manifest.read(folder).partitions) != settings.layout.partitions:
             raise TransferFailed(Reason.OTHER_PARTITIONS)
         requested.write(folder)
@@ -131,20 +132,21 @@ async def _load(versions: DataVersions, settings: Settings, requested: Origin) -
 
 def _read(folder: Path) -> dict[int, Replay]:
     """Return the partitions in a backup."""
-    replays, records = {}, {}
+    replays, batches = {}, {}
     try:
         manifest = Manifest.read(folder)
         for partition, content in manifest.partitions.items():
             snapshot_name, log_name = file_names(partition)
             replays[partition] = Replay(read_snapshot(folder / snapshot_name, content.snapshot_position))
-            found = frames.find_records_in(folder / log_name)
-            records[partition] = [found[at + 1] for at in range(content.snapshot_position, content.position)]
-        replay_together(replays, records)
-    except (SnapshotDamaged, LogDamaged, UnknownRecord, KeyError, ValueError, FileNotFoundError):
+            records = frames.read_file(folder / log_name, content.snapshot_position, content.position)
+            first_end = manifest.archive.first_ends[partition - 1] if manifest.archive else 0
+            batches[partition] = read_batches(records, content.snapshot_position, manifest.until, first_end)
+        replay_together(replays, batches)
+    except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
     # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
-    age_ms = max(time.time_ns() // 1_000_000 - manifest.taken_at, _MIN_AGE_MS)
+    age_ms = max(time.time_ns() // 1_000_000 - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
     for replay in replays.values():
         replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
     return replays

@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.backup.location import BackupName
+from flowplane_engine.backup.location import Source
 from flowplane_engine.backup.restoring import fetch, is_available_locally
-from flowplane_engine.backup.taking import take_backup
-from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.backup.tasks import run_transfer
 from flowplane_engine.node.management import NOT_READY, BadRequest, HttpResponse, json_response
 from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from flowplane_engine.backup.contents import Reason
+    from flowplane_engine.backup.taking import BackupWriter
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-TIMEOUT_SECONDS: Final = 900.0
 _MAX_DIGITS: Final = 18
 
 
@@ -58,29 +56,17 @@ class _LatestTask:
         return _progress("failed", reason) if reason else _progress("done")
 
     async def _run(self, work: Callable[[], Awaitable[None]]) -> Reason | None:
-        try:
-            async with asyncio.timeout(TIMEOUT_SECONDS):
-                await work()
-        except TransferFailed as error:
-            reason = error.reason
-        except TimeoutError:
-            reason = Reason.TIMED_OUT
-        except Exception as error:  # noqa: BLE001 - report any failure and keep the node running
-            logger.error("%s_broke_off reason=%s", self._kind, describe_failure(error))
-            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            reason = Reason.DISK_FULL if is_full else Reason.NODE_FAILED
-        else:
+        if (reason := await run_transfer(self._kind, work())) is None:
             logger.info("%s_done", self._kind)
-            return None
-        logger.error("%s_failed reason=%s", self._kind, reason)
         return reason
 
 
 class BackupRoutes:
     """The backup routes of a node. Progress is not persisted across restarts, so every request is safe to repeat."""
 
-    def __init__(self, node: Node, versions: DataVersions, settings: Settings) -> None:
+    def __init__(self, node: Node, writer: BackupWriter, versions: DataVersions, settings: Settings) -> None:
         self._node = node
+        self._writer = writer
         self._versions = versions
         self._settings = settings
         self._backup = _LatestTask("backup")
@@ -106,7 +92,7 @@ class BackupRoutes:
         number = _read_number(query, "number")
         if self._node.state != "serving":
             return NOT_READY
-        self._backup.begin(number, partial(take_backup, self._node, self._versions, self._settings.store, number))
+        self._backup.begin(number, partial(self._writer.take_backup, number))
         return self._backup.describe(number)
 
     async def _get_backup(self, query: Query) -> HttpResponse:
@@ -147,6 +133,6 @@ def _read_origin(query: Query) -> Origin:
     if not timeline and backup:
         raise BadRequest("epoch")
     try:
-        return Origin(timeline, str(BackupName.parse(backup)) if timeline else "")
+        return Origin(timeline, str(Source.parse(backup)) if timeline else "")
     except ValueError:
         raise BadRequest("from") from None

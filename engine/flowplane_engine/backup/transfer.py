@@ -10,26 +10,44 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final
 
 import msgspec
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.backup.location import BackupName, StoreSettings
+from flowplane_engine.backup.location import Source, StoreSettings
 from flowplane_engine.children import exit_with_parent
 
 _POLL_SECONDS: Final = 0.02
 _IMPORT_ROOT: Final = Path(__file__).parents[2]
 
 
-class Transfer(msgspec.Struct, frozen=True):
-    """An upload or download. A download leaves `spare_bytes` of the disk free."""
+class FindNewest(msgspec.Struct, frozen=True, tag=True):
+    """Fetch the newest manifest, if its chain is whole. `reads_content` also verifies the segments' checksums."""
 
-    direction: Literal["upload", "download"]
+    reads_content: bool
+
+
+class Append(msgspec.Struct, frozen=True, tag=True):
+    """Upload a segment, and its manifest as the backup with this number, as a restore point, or as both."""
+
+    number: int | None
+    writes_point: bool
+
+
+class Download(msgspec.Struct, frozen=True, tag=True):
+    """Download what a restore needs, leaving `spare_bytes` of the disk free."""
+
+    source: Source
+    spare_bytes: int
+
+
+class Transfer(msgspec.Struct, frozen=True):
+    """A task for the subprocess, which takes its input from a folder and leaves its result there."""
+
+    task: FindNewest | Append | Download
     store: StoreSettings
-    backup: BackupName
     folder: str
-    spare_bytes: int = 0
 
     async def run(self) -> None:
         """Run the transfer to completion. Cancelling stops the subprocess.

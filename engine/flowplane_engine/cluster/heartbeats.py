@@ -28,6 +28,7 @@ class ReplicaReport(msgspec.Struct, frozen=True):
         snapshot_position: of its newest snapshot.
         covered_position: up to which it does not need the log.
         kept_position: set if the log has lost records that the node has seen: how far the state that it keeps goes.
+        archived_position: the last record that it knows to be archived.
     """
 
     position: int = 0
@@ -36,6 +37,7 @@ class ReplicaReport(msgspec.Struct, frozen=True):
     snapshot_position: int = 0
     covered_position: int = 0
     kept_position: int | None = None
+    archived_position: int = 0
 
 
 class Heartbeat(msgspec.Struct, frozen=True):

@@ -39,6 +39,10 @@ class Leadership:
         """Return the last record that any node has seen. A node that has not read it must not take over."""
         return max(node.replicas[partition].position for node in self._nodes)
 
+    def archived_position(self, partition: int) -> int:
+        """Return the last record that any node knows to be archived."""
+        return max(node.replicas[partition].archived_position for node in self._nodes)
+
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
         load, ranks = self._count_load(), {}

@@ -131,15 +131,20 @@ class ClusterNode(Node):
             async with asyncio.timeout(_MAX_PAUSE_SECONDS):
                 previous = None
                 while True:
-                    ends = await asyncio.gather(*(replica.log.find_end() for replica in self.replicas.values()))
+                    ends = await self.find_each_end()
                     if ends == previous or len(ends) == 1:
-                        return dict(zip(self.replicas, ends, strict=True))
+                        return ends
                     previous = ends
         except TimeoutError:
             raise LogUnavailable("the logs have not stood still") from None
         finally:
             self._pauses_appends = False
             self._has_news.set()
+
+    async def find_each_end(self) -> dict[int, int]:
+        """See `Node`."""
+        ends = await asyncio.gather(*(replica.log.find_end() for replica in self.replicas.values()))
+        return dict(zip(self.replicas, ends, strict=True))
 
     def stop(self) -> None:
         """See `Node`. The other nodes take over at once."""
@@ -271,6 +276,7 @@ class ClusterNode(Node):
         is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
         may_create = self._creates_logs and self._is_settled and is_new and replica.id not in leadership.damaged
         await replica.watch.check(may_create=may_create)
+        replica.snapshotting.record_archived(leadership.archived_position(replica.id))
         replica.count_snapshots()
         if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
             with suppress(LogUnavailable):

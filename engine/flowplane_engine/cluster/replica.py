@@ -74,13 +74,14 @@ class ClusterReplica(Replica):
     def describe(self) -> ReplicaReport:
         """Return this replica's part of a heartbeat."""
         can_lead = self.is_current and not self.watch.doubts
+        archived = self.snapshotting.archived_position or 0
         return ReplicaReport(
-            self.log.known_position, can_lead, self.term, *self._snapshot_positions, self.kept.position
+            self.log.known_position, can_lead, self.term, *self._snapshot_positions, self.kept.position, archived
         )
 
     def count_snapshots(self) -> None:
         """Read the snapshots' positions for the heartbeats."""
-        self._snapshot_positions = self.snapshotting.position, self.snapshots.covered_position
+        self._snapshot_positions = self.snapshotting.position, self.snapshotting.unneeded_position
 
     def direct(self, highest_position: int, *, should_lead: bool) -> None:
         """Tell this replica how far other nodes have got, and whether it should take over."""

@@ -9,7 +9,10 @@ import struct
 import zlib
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.log.errors import LogDamaged
+
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
 # No text in UTF-8 holds these bytes.
@@ -38,16 +41,29 @@ def checksum_of(frame: bytes) -> int:
     return int(_HEADER.unpack_from(frame)[3])
 
 
+def read_file(path: Path, after: int, through: int) -> Iterator[bytes]:
+    """Yield the records of a file that has exactly these, one frame after the other. Raises `LogDamaged` otherwise."""
+    with path.open("rb") as file:
+        for position in range(after + 1, through + 1):
+            header = file.read(_HEADER.size)
+            found = unwrap(header + file.read(_HEADER.unpack(header)[2])) if len(header) == _HEADER.size else None
+            if found is None or found[0] != position:
+                raise LogDamaged(f"record {position} is missing")
+            yield found[1]
+        if file.read(1):
+            raise LogDamaged(f"more than {through} records")
+
+
 def find_records(folder: Path, stream: str) -> dict[int, bytes]:
     """Return every whole record in a stream's files below a folder, by its position."""
     records = {}
     for file in folder.rglob("*"):
         if file.is_file() and stream in file.relative_to(folder).parts:
-            records.update(find_records_in(file))
+            records.update(_find_records_in(file))
     return records
 
 
-def find_records_in(file: Path) -> dict[int, bytes]:
+def _find_records_in(file: Path) -> dict[int, bytes]:
     """Return every whole record in a file, by its position."""
     records = {}
     content, start = file.read_bytes(), 0

@@ -23,6 +23,7 @@ GAUGES = {
     "position": "Last record of the log, summed over partitions",
     "snapshot_position": "Last record that a snapshot covers, summed over partitions",
     "log_bytes": "Size of the log",
+    "unarchived_records": "Records that still have to be archived",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock",
@@ -48,6 +49,7 @@ class _NodeCollector(Collector):
         states = [partition.engine.state for partition in partitions]
         gauges = [
             ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
+            ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
             ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
             ("incidents", "Open incidents", sum(type(wait) is Incident for it in states for wait in it.waits.values())),
             ("element_instances", "Active element instances", sum(len(it.instances) for it in states)),

@@ -143,6 +143,10 @@ class Node(ABC):
         Raises:
             LogUnavailable: no such moment was found.
         """
+        return await self.find_each_end()
+
+    async def find_each_end(self) -> dict[int, int]:
+        """Return positions that cover everything acknowledged before this call. Raises `LogUnavailable`."""
         return {partition: replica.log.last_position for partition, replica in self.replicas.items()}
 
     async def _take_snapshot(self, replica: Replica) -> int:

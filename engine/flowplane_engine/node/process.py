@@ -7,7 +7,9 @@ import logging
 import signal
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.backup.archiving import Archiver
 from flowplane_engine.backup.routes import BackupRoutes
+from flowplane_engine.backup.taking import BackupWriter
 from flowplane_engine.gateway import methods, node_handlers
 from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.disk import DataDisk
@@ -40,8 +42,10 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     """
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server)
-    backups = BackupRoutes(node, versions, settings)
-    management = ManagementServer({**NodeStatus(node, versions).routes, **backups.routes, **node.routes})
+    writer = BackupWriter(node, versions, settings.store, writes_points=bool(settings.archive_interval_seconds))
+    backups = BackupRoutes(node, writer, versions, settings)
+    archiver = Archiver(node, writer, settings.archive_interval_seconds)
+    management = ManagementServer({**NodeStatus(node, versions, archiver).routes, **backups.routes, **node.routes})
     server = RpcServer(methods(node_handlers(node), node, _make_token_check(settings)))
     certificate = _read_certificate(settings)
     await management.start(settings.management)
@@ -49,6 +53,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         await _listen(server, node, settings, certificate)
     running = asyncio.create_task(node.run())
     stopped = _watch_for_end(running)
+    archiver.start()
     try:
         # Connections to a shared port must go to the nodes that can answer them.
         while settings.shares_port and not server.port and not stopped.is_set():
@@ -60,6 +65,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         node.end_job_waits()
         await server.stop(_GRACE_SECONDS)
         backups.cancel()
+        await archiver.stop()
         node.stop()
         await running
         management.stop()

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
-from flowplane_engine.backup.location import BACKUP_PREFIX, BackupName, StoreSettings
+from flowplane_engine.backup.location import BACKUP_PREFIX, Source, StoreSettings
 from flowplane_engine.core.partitioning import MAX_PARTITIONS
 from flowplane_engine.node.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.node.layout import Layout
@@ -68,6 +68,7 @@ class Settings:
     disk_reserve_bytes: int
     memory_limit_bytes: int
     store: StoreSettings | None
+    archive_interval_seconds: int
     origin: Origin | None
     requires_data: bool
     salvage: bool
@@ -79,8 +80,7 @@ class _Parser(argparse.ArgumentParser):
         self.exit(Problem.INVALID_SETTING.exit_code, f"{self.prog}: {message}\n")
 
 
-def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[str, str] = os.environ) -> Settings:
-    """Return the settings, or exit if one is invalid. An option overrides its environment variable."""
+def _make_parser(environment: Mapping[str, str]) -> _Parser:
     parser = _Parser(
         prog="flowplane-engine",
         description="Run a node of the engine. Each option with a value can also be set by an environment variable: "
@@ -121,13 +121,20 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
-    add("restore-from", "PREFIX/NUMBER", "the backup that the --data-epoch timeline starts from", type=_parse_backup)
-    add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_timeline)
+    add("archive-interval", "SECONDS", "how often the log is archived (never)", type=_parse_number, default="0")
+    add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", "what the --data-epoch timeline starts from", type=_parse_backup)
+    add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_number)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
     parser.add_argument(
         "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
     parser.add_argument("--version", action="version", version=__version__)
+    return parser
+
+
+def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[str, str] = os.environ) -> Settings:
+    """Return the settings, or exit if one is invalid. An option overrides its environment variable."""
+    parser = _make_parser(environment)
     args = parser.parse_args(sys.argv[1:] if arguments is None else arguments)
     if args.data is None:
         parser.error(f"the folder for its data is missing: give --data or {PREFIX}DATA")
@@ -151,6 +158,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         disk_reserve_bytes=args.disk_reserve,
         memory_limit_bytes=args.memory_limit or 0,
         store=_read_store(parser, args, environment),
+        archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
         requires_data=args.require_data,
         salvage=args.salvage,
@@ -174,7 +182,7 @@ def _read_cluster(parser: _Parser, args: argparse.Namespace, environment: Mappin
 
 
 def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
-    if args.backup_endpoint is None and args.backup_bucket is None:
+    if args.backup_endpoint is None and args.backup_bucket is None and not args.archive_interval:
         return None
     # The keys are not options, which the process list would show. A key read from a file often ends in a newline.
     access_key, secret_key = (
@@ -223,7 +231,7 @@ def _parse_prefix(text: str) -> str:
 
 def _parse_backup(text: str) -> str:
     try:
-        return str(BackupName.parse(text.strip("/")))
+        return str(Source.parse(text.strip("/")))
     except ValueError as error:
         raise argparse.ArgumentTypeError(str(error)) from None
 
@@ -234,7 +242,7 @@ def _parse_yes(text: str) -> bool:
     return text == "yes"
 
 
-def _parse_timeline(text: str) -> int:
+def _parse_number(text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number")
     return int(text)

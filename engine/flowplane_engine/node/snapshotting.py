@@ -21,6 +21,8 @@ logger = logging.getLogger(__name__)
 
 # Replaying this much log takes about a second. The interval grows with the state, or snapshots would run constantly.
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
+# How much log waits for the archive, over all partitions. Beyond this, the archive gets a gap.
+MAX_UNARCHIVED_BYTES: Final = 512 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
 _LOW_DISK_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
@@ -31,10 +33,15 @@ class SnapshotFailed(Exception):
 
 
 class Snapshotting:
-    """Takes the snapshots of one partition."""
+    """Takes the snapshots of one partition.
+
+    Attributes:
+        archived_position: the last record that is known to be archived; None if the log is not archived.
+    """
 
     def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
         """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
+        self.archived_position: int | None = None
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
@@ -48,6 +55,21 @@ class Snapshotting:
     def position(self) -> int:
         """The position of the newest snapshot; 0 without one."""
         return max(self._snapshots.positions, default=0)
+
+    @property
+    def unneeded_position(self) -> int:
+        """The position up to which neither this node nor the archive needs the log. Serving comes before archiving."""
+        covered = self._snapshots.covered_position
+        is_too_large = self._log.size * len(self._disk.snapshot_bytes) > MAX_UNARCHIVED_BYTES
+        if self.archived_position is None or is_too_large or self._disk.is_low:
+            return covered
+        # The last archived record shows that the log continues the archive.
+        return min(covered, max(self.archived_position - 1, 0))
+
+    def record_archived(self, position: int) -> None:
+        """Release the log up to this record, if it is held for the archive."""
+        if self.archived_position is not None:
+            self.archived_position = max(self.archived_position, position)
 
     def restart_count(self, log_bytes: int) -> None:
         """Reset the count to the log bytes after the newest snapshot."""
@@ -142,7 +164,7 @@ class Snapshotting:
 
     async def _publish(self, position: int) -> None:
         self._snapshots.publish(position)
-        unneeded = self._snapshots.covered_position
+        unneeded = self.unneeded_position
         self._disk.snapshot_bytes[self._log.partition] = self._snapshots.size(position) + self._written_bytes
         logger.info("snapshot_taken partition=%d position=%d", self._log.partition, position)
         if self._truncates and unneeded >= self._log.first_position:

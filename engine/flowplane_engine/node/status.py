@@ -12,6 +12,7 @@ from flowplane_engine.node.management import NOT_READY, HttpResponse, json_respo
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
+    from flowplane_engine.backup.archiving import Archiver
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.versions import DataVersions
@@ -22,9 +23,10 @@ _SUMMED: Final = ("position", "snapshot_position", "log_bytes")
 class NodeStatus:
     """The status routes of the management interface."""
 
-    def __init__(self, node: Node, versions: DataVersions) -> None:
+    def __init__(self, node: Node, versions: DataVersions, archiver: Archiver) -> None:
         self._node = node
         self._versions = versions
+        self._archiver = archiver
 
     @property
     def routes(self) -> Routes:
@@ -75,6 +77,7 @@ class NodeStatus:
             "memory_bytes": node.capacity.memory_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
             "keeps_previous": self._versions.keeps_previous,
+            **self._archiver.describe(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

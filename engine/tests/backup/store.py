@@ -8,6 +8,7 @@ import sys
 import time
 import uuid
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
@@ -54,19 +55,39 @@ class Prefix:
     def __init__(self, store):
         self.name = uuid.uuid4().hex
         self.options = ("--backup-endpoint", store.endpoint, "--backup-bucket", BUCKET, "--backup-prefix", self.name)
-        self._address = store.endpoint.removeprefix("http://")
-        self._folder = store.folder / self.name
+        self.folder = store.folder / self.name
+        address = store.endpoint.removeprefix("http://")
+        self._client = Minio(address, ACCESS_KEY, SECRET_KEY, secure=False, region="local")
 
     def restoring(self, number, timeline=1):
         return (*self.options, "--data-epoch", str(timeline), "--restore-from", f"{self.name}/{number}")
 
-    def file(self, number, name):
-        return self._folder / "1" / str(number) / name
+    def restoring_time(self, moment, timeline=1):
+        return (*self.options, "--data-epoch", str(timeline), "--restore-from", f"{self.name}@{moment.isoformat()}")
 
-    def overwrite(self, number, name, content):
-        """Overwrite a file through the server, because it caches file sizes."""
-        client = Minio(self._address, ACCESS_KEY, SECRET_KEY, secure=False, region="local")
-        client.put_object(BUCKET, f"{self.name}/1/{number}/{name}", io.BytesIO(content), len(content))
+    def manifest(self, number):
+        return json.loads((self.folder / "1" / str(number) / "manifest.json").read_text())
+
+    def points(self):
+        return [
+            json.loads(content) for path in sorted(self.folder.glob("points/*/*.json")) if (content := path.read_text())
+        ]
+
+    def segments(self):
+        return sorted(self.folder.glob("archive/*/*.tar.gz"))
+
+    def write(self, path, content):
+        """Write a file through the server, because it caches folders and file sizes."""
+        self._client.put_object(BUCKET, self._key(path), io.BytesIO(content), len(content))
+
+    def write_manifest(self, number, manifest):
+        self.write(f"1/{number}/manifest.json", json.dumps(manifest).encode())
+
+    def delete(self, path):
+        self._client.remove_object(BUCKET, self._key(path))
+
+    def _key(self, path):
+        return str((self.folder / path).relative_to(self.folder.parent))
 
     def fetch(self, node, number, timeline=1):
         return finish(node, f"/restore?epoch={timeline}&from={self.name}/{number}")
@@ -86,6 +107,19 @@ def finish(node, path):
 
 def back_up(node, number=1):
     return finish(node, f"/backup?number={number}")
+
+
+def note_time():
+    """Return a time that lies between the commands before and after this call."""
+    time.sleep(0.005)
+    moment = datetime.now(UTC)
+    time.sleep(0.005)
+    return moment
+
+
+def find_point(prefix, moment):
+    """Return the restore point that covers a time, or None if it is not written yet."""
+    return next((point for point in prefix.points() if point["taken_at"] >= moment.timestamp() * 1000), None)
 
 
 def restart(node, *options):

@@ -26,9 +26,9 @@ def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(
             while not outcome.done():
                 created.append(node.create())
             assert outcome.result() == "done"
-            if prefix.file(number, "log").stat().st_size:
+            manifest = prefix.manifest(number)
+            if manifest["position"] > manifest["snapshot_position"]:
                 break
-    manifest = json.loads(prefix.file(number, "manifest.json").read_text())
     assert manifest["position"] > manifest["snapshot_position"]
 
     with NodeProcess(tmp_path / "copy", *prefix.restoring(number)) as copy:
@@ -134,13 +134,14 @@ def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefi
     back_up(node)
 
     assert prefix.fetch(node, 2) == "backup_missing"
-    prefix.overwrite(1, "snapshot", prefix.file(1, "snapshot").read_bytes()[::-1])
+    (segment,) = prefix.segments()
+    prefix.write(segment, segment.read_bytes()[::-1])
     assert prefix.fetch(node, 1) == "backup_damaged"
-    manifest = json.loads(prefix.file(1, "manifest.json").read_text())
-    manifest["files"]["snapshot"]["size"] = 10**18
-    prefix.overwrite(1, "manifest.json", json.dumps(manifest).encode())
+    manifest = prefix.manifest(1)
+    manifest["archive"]["size"] = 10**18
+    prefix.write_manifest(1, manifest)
     assert prefix.fetch(node, 1) == "disk_full"
-    prefix.overwrite(1, "manifest.json", b'{"format": 3}')
+    prefix.write_manifest(1, {"format": 4})
     assert prefix.fetch(node, 1) == "newer_format"
 
     assert not node.status()["keeps_previous"]
@@ -194,11 +195,11 @@ def wait_for_transfer(node):
 
 def test_a_complete_backup_is_never_overwritten(node, prefix):
     back_up(node)
-    before = prefix.file(1, "snapshot").read_bytes()
+    before = prefix.manifest(1)
     node.create()
 
     assert back_up(node) == "number_taken"
-    assert prefix.file(1, "snapshot").read_bytes() == before
+    assert prefix.manifest(1) == before
 
 
 def test_missing_unreachable_and_refusing_stores_have_distinct_reasons(node, prefix, monkeypatch):
@@ -237,6 +238,10 @@ def test_a_wrong_request_names_its_parameter(node):
         ("--backup-bucket b", "also need --backup-endpoint, --backup-prefix, FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY"),
         ("--backup-endpoint https://me:password@s3.example", "without a path or a user"),
         ("--restore-from orders/1", "must be used together"),
+        ("--archive-interval 60", "also need --backup-endpoint, --backup-bucket"),
+        ("--archive-interval 1m", "is not a number"),
+        ("--data-epoch 1 --restore-from orders@2026-12-24T14:03", "not a time with its zone"),
+        ("--data-epoch 1 --restore-from orders@0001-01-01T00:00+05:00", "not a time with its zone"),
         ("--data-epoch 1", "must be used together"),
         ("--data-epoch 1 --restore-from orders", "is not PREFIX/NUMBER"),
     ],

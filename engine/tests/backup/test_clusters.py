@@ -1,12 +1,11 @@
 """A backup covers all partitions, and moves them between a cluster and a single node."""
 
 import json
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
 import pytest
-from tests.backup.store import back_up
+from tests.backup.store import back_up, find_point, note_time
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
@@ -35,7 +34,7 @@ def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single
             assert (status, "another number of partitions" in line) == (11, True)
 
         # A node that is added later needs no backup.
-        shutil.rmtree(prefix.file(1, "manifest.json").parent)
+        prefix.delete("1/1/manifest.json")
         cluster.start(3)
         load.created = acknowledged
         load.completions.clear()
@@ -60,3 +59,30 @@ def test_a_backup_never_has_a_clients_later_command_without_its_earlier_ones(tmp
         with NodeProcess(tmp_path / f"copy-{backup}", "--partitions", "3", *prefix.restoring(backup)) as copy:
             restored = {json.loads(job.variables)["number"] for job in copy.take_jobs()}
         assert restored == set(range(len(restored))) != set()
+
+
+@pytest.mark.timeout(900)
+def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_path, prefix):
+    with Cluster(tmp_path, *prefix.options, "--archive-interval", "2") as cluster:
+        cluster.deploy()
+        cluster.wait_until(prefix.points)
+        created = [cluster.create() for _ in range(6)]
+        archiving = cluster.leaders()[1]
+        cluster.kill_machine(archiving)
+        created += [cluster.create() for _ in range(6)]
+        after_kill = note_time()
+        later = [cluster.create() for _ in range(6)]
+        cluster.wait_until(lambda: find_point(prefix, after_kill))
+        cluster.start(archiving)
+        later.append(cluster.create())
+        before_stop = note_time()
+        cluster.stop_all()
+        assert len({point["archive"]["chain"] for point in prefix.points()}) == 1
+
+        with NodeProcess(tmp_path / "copy", "--partitions", "3", *prefix.restoring_time(before_stop)) as copy:
+            assert copy.waiting_instances() >= {*created, *later}
+        cluster.options = prefix.restoring_time(after_kill)
+        cluster.start(0, 1, 2)
+        # A call that was repeated because of the kill may have started a further instance.
+        waiting = cluster.nodes[0].waiting_instances()
+        assert (waiting >= set(created), waiting & set(later)) == (True, set())

@@ -3,7 +3,7 @@
 from random import Random
 
 import pytest
-from flowplane_engine.backup.cut import replay_together
+from flowplane_engine.backup.cut import read_batches, replay_together
 from flowplane_engine.core.engine import ReceiptFailed
 from flowplane_engine.core.instances import Incident
 from flowplane_engine.core.messages import MessageBroker
@@ -269,7 +269,8 @@ def test_logs_that_were_read_at_different_times_are_restored_to_a_state_that_fit
 
     restored = Partitions()
     restored.followers = {partition: Replay(None, partition, 3) for partition in restored.ids}
-    replay_together(restored.followers, records)
+    batches = {it: read_batches(records[it], replay.position) for it, replay in restored.followers.items()}
+    replay_together(restored.followers, batches)
     for partition in restored.ids:
         restored.crash(partition)
 

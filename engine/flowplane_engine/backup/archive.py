@@ -1,0 +1,169 @@
+"""What is stored under one prefix: chains of segments, and the backups and restore points that refer to them."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from functools import reduce
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.backup import segments
+from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
+from flowplane_engine.backup.contents import MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
+from flowplane_engine.backup.location import Keys
+from flowplane_engine.files import sync_tree
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from flowplane_engine.backup.bucket import Bucket
+    from flowplane_engine.backup.contents import Chain
+    from flowplane_engine.backup.location import Source
+
+_MAX_MANIFEST_BYTES: Final = 1024 * 1024
+# Headers make a small segment larger than its files.
+_SEGMENT_OVERHEAD_BYTES: Final = 1024 * 1024
+# The download, plus the two snapshots that a restore creates from it.
+_COPIES_IN_A_RESTORE: Final = 3
+
+
+class Archive:
+    """Copies between the store and a folder. Every method raises `TransferFailed`, and the errors of `Bucket`."""
+
+    def __init__(self, bucket: Bucket, prefix: str, folder: Path) -> None:
+        self._bucket = bucket
+        self._keys = Keys(prefix)
+        self._folder = folder
+
+    # Writing ----------------------------------------------------------------------------------------------------------
+
+    def find_newest(self, *, reads_content: bool) -> None:
+        """Write the newest manifest into the folder, unless there is none or its chain is damaged."""
+        try:
+            found = (next(self._read_manifests(keys), None) for keys in (self._newest_points(), self._newest_backups()))
+            newest = max(filter(None, found), key=lambda manifest: manifest.taken_at, default=None)
+            if newest is None or newest.archive is None:
+                return
+            if reads_content:
+                self._read_chain(newest.archive, None)
+            else:
+                self._trace(newest.archive)
+        except TransferFailed:
+            return
+        newest.write(self._folder)
+
+    def append(self, number: int | None, *, writes_point: bool) -> None:
+        """Add the folder's files to the chain that its manifest names, and store that as a backup or restore point."""
+        if number is not None and self._read_manifest(self._keys.backup(number) + MANIFEST) is not None:
+            raise TransferFailed(Reason.NUMBER_TAKEN)
+        manifest = Manifest.read(self._folder)
+        chain = manifest.archive
+        assert chain is not None
+        if chain.segments:
+            self._trace(chain)
+        files = [file for name in manifest.file_names if (file := self._folder / name).exists()]
+        if size := sum(file.stat().st_size for file in files):
+            chain.digest = self._upload_segment(chain, files)
+            chain.segments += 1
+            chain.size += size
+        # Manifests come last, so that they refer only to what is there.
+        if writes_point:
+            self._bucket.write(self._keys.point(manifest.taken_at, chain.chain), manifest.encode())
+        if number is not None:
+            self._bucket.write(self._keys.backup(number) + MANIFEST, manifest.encode())
+        manifest.write(self._folder)
+
+    def _upload_segment(self, chain: Chain, files: list[Path]) -> str:
+        path = self._folder / "segment"
+        segments.pack(files, path)
+        with path.open("rb") as file:
+            digest = segments.chain_digest(chain.digest, hashlib.file_digest(file, "sha256").hexdigest())
+        name = segments.name_segment(chain.segments, chain.digest, digest)
+        self._bucket.upload(self._keys.chain(chain.chain) + name, path)
+        return digest
+
+    def _newest_points(self) -> Iterator[str]:
+        for day in reversed(self._bucket.list_folder(self._keys.points)):
+            yield from reversed(self._list_points(day))
+
+    def _newest_backups(self) -> Iterator[str]:
+        names = (name.removesuffix("/") for name in self._bucket.list_folder(self._keys.backups))
+        for number in sorted((int(name) for name in names if name.isdecimal()), reverse=True):
+            yield self._keys.backup(number) + MANIFEST
+
+    def _read_manifests(self, keys: Iterator[str]) -> Iterator[Manifest]:
+        """Leave out backups that were made from a restore point, whose numbers say nothing about their age."""
+        return (manifest for key in keys if (manifest := self._read_manifest(key)) and manifest.until is None)
+
+    # Reading ----------------------------------------------------------------------------------------------------------
+
+    def download(self, source: Source, spare_bytes: int) -> None:
+        """Download a manifest and the files that it describes, and verify them."""
+        manifest = self._find_backup(source.number) if source.time is None else self._find_time(source.time)
+        size = manifest.archive.size if manifest.archive else sum(file.size for file in manifest.files.values())
+        if shutil.disk_usage(self._folder).free < _COPIES_IN_A_RESTORE * size + spare_bytes:
+            raise TransferFailed(Reason.DISK_FULL)
+        if manifest.archive is None:
+            self._download_own_files(manifest, source.number)
+        else:
+            self._download_chain(manifest.archive, manifest.file_names)
+        manifest.write(self._folder)
+        sync_tree(self._folder)
+
+    def _find_backup(self, number: int) -> Manifest:
+        if (manifest := self._read_manifest(self._keys.backup(number) + MANIFEST)) is None:
+            raise TransferFailed(Reason.BACKUP_MISSING)
+        return manifest
+
+    def _find_time(self, time: int) -> Manifest:
+        """Return the first restore point from this time on, cut back to it."""
+        start = self._keys.points_from(time)
+        first_day = start.removeprefix(self._keys.points).partition("/")[0]
+        days = (day for day in self._bucket.list_folder(self._keys.points) if day >= first_day)
+        later = (key for day in days for key in self._list_points(day) if key >= start)
+        point = next(self._read_manifests(later), None)
+        if point is None or point.archive is None or point.archive.since > time:
+            raise TransferFailed(Reason.TIME_NOT_ARCHIVED)
+        point.until = time
+        return point
+
+    def _download_chain(self, chain: Chain, file_names: list[str]) -> None:
+        (packed := self._folder / "segments").mkdir()
+        left_bytes = chain.size
+        for name in self._read_chain(chain, packed):
+            left_bytes -= segments.unpack(packed / name, self._folder, file_names, left_bytes)
+            (packed / name).unlink()
+        packed.rmdir()
+
+    def _download_own_files(self, manifest: Manifest, number: int) -> None:
+        """Download a backup of format 1 or 2, which has its files beside its manifest."""
+        for name in manifest.file_names:
+            key, expected = self._keys.backup(number) + name, manifest.files.get(name)
+            if expected is None or self._bucket.download(key, self._folder / name, expected.size) != expected.sha256:
+                raise TransferFailed(Reason.BACKUP_DAMAGED)
+
+    def _read_chain(self, chain: Chain, target: Path | None) -> list[str]:
+        """Verify a chain's segments, keep them in `target` if there is one, and return their names."""
+        names, folder = self._trace(chain), self._keys.chain(chain.chain)
+        max_bytes = 2 * chain.size + _SEGMENT_OVERHEAD_BYTES
+
+        def download(name: str) -> str:
+            return self._bucket.download(folder + name, target and target / name, max_bytes)
+
+        with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
+            if reduce(segments.chain_digest, pool.map(download, names), NO_DIGEST) != chain.digest:
+                raise TransferFailed(Reason.BACKUP_DAMAGED)
+        return names
+
+    def _trace(self, chain: Chain) -> list[str]:
+        return segments.trace(chain, self._bucket.list_folder(self._keys.chain(chain.chain)))
+
+    def _list_points(self, day: str) -> list[str]:
+        folder = self._keys.points + day
+        return [folder + name for name in self._bucket.list_folder(folder) if name.endswith(".json")]
+
+    def _read_manifest(self, key: str) -> Manifest | None:
+        content = self._bucket.read(key, _MAX_MANIFEST_BYTES)
+        return None if content is None else Manifest.decode(content)

@@ -1,0 +1,108 @@
+"""Writes restore points at regular times, so that the cluster can be restored to any time between them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.backup.tasks import TIMEOUT_SECONDS, run_transfer
+
+if TYPE_CHECKING:
+    from flowplane_engine.backup.contents import Reason
+    from flowplane_engine.backup.taking import BackupWriter
+    from flowplane_engine.node.node import Node
+
+logger = logging.getLogger(__name__)
+
+# Only a restore point tells an idle cluster from one that cannot reach the store. Each costs a subprocess.
+IDLE_INTERVALS: Final = 15
+# Commands from just before a restore point's time get this long to reach the log.
+_SETTLE_SECONDS: Final = 0.5
+_STOP_SECONDS: Final = 10.0
+_READY_POLL_SECONDS: Final = 0.1
+
+
+class Archiver:
+    """Archives the logs of all partitions while this node leads the first one."""
+
+    def __init__(self, node: Node, writer: BackupWriter, interval_seconds: int) -> None:
+        """Hold the logs until they are archived. With an interval of 0, do nothing."""
+        self._node = node
+        self._writer = writer
+        self._interval_ms = interval_seconds * 1000
+        self._failure: Reason | None = None
+        self._archived_until = 0
+        self._counted_positions: list[int] = []
+        self._running: asyncio.Task[None] | None = None
+        self._writing: asyncio.Task[None] | None = None
+        for replica in node.replicas.values() if interval_seconds else ():
+            replica.snapshotting.archived_position = 0
+
+    def describe(self) -> dict[str, Any]:
+        """Return the archive's part of the node's status."""
+        replicas = self._node.replicas.values()
+        pending = (it.log.last_position - (it.snapshotting.archived_position or 0) for it in replicas)
+        return {
+            "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
+            "archive_failure": (self._failure or "") if self._is_responsible else "",
+        }
+
+    def start(self) -> None:
+        """Archive from the moment that the node serves."""
+        if self._interval_ms:
+            self._running = asyncio.create_task(self._run())
+
+    async def stop(self) -> None:
+        """Archive the rest, because the data may never be opened again.
+
+        Every node does so: when a whole cluster stops, the slowest node no longer has a log to read.
+        """
+        if self._running is None:
+            return
+        tasks = [task for task in (self._running, self._writing) if task is not None]
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks)
+        if self._node.is_ready:
+            now = self._node.clock.read_ms()
+            self._writer.count(now)
+            await self._write(now, _STOP_SECONDS)
+
+    @property
+    def _is_responsible(self) -> bool:
+        return self._node.is_ready and self._node.find_leader(1) == self._node.layout.node_id
+
+    async def _run(self) -> None:
+        while not self._node.is_ready or self._node.find_leader(1) is None:
+            await asyncio.sleep(_READY_POLL_SECONDS)
+        time = self._node.clock.read_ms()
+        while True:
+            if self._is_responsible:
+                await self._archive(time)
+            time = await self._wait_for_interval()
+
+    async def _wait_for_interval(self) -> int:
+        """Return the next multiple of the interval once it has come, or the time if the clock was set back."""
+        clock = self._node.clock
+        due = (clock.read_ms() // self._interval_ms + 1) * self._interval_ms
+        while 0 < (left := due - clock.read_ms()) <= self._interval_ms:
+            await asyncio.sleep(left / 1000)
+        return min(due, clock.read_ms())
+
+    async def _archive(self, time: int) -> None:
+        positions = [replica.log.last_position for replica in self._node.replicas.values()]
+        if positions != self._counted_positions:
+            self._counted_positions = positions
+            self._writer.count(time)
+        is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
+        is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
+        # Counting goes on while a slow store takes several intervals.
+        if is_due and (self._writing is None or self._writing.done()):
+            await asyncio.sleep(_SETTLE_SECONDS)
+            self._writing = asyncio.create_task(self._write(time, TIMEOUT_SECONDS))
+
+    async def _write(self, time: int, seconds: float) -> None:
+        self._failure = await run_transfer("archive", self._writer.write_point(time), seconds)
+        if self._failure is None:
+            self._archived_until = time
