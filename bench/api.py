@@ -204,7 +204,7 @@ class _Figures:
 
     def _creation(self, path: str, caller: Mapping[str, str]) -> _HttpCall:
         body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-        return _HttpCall("POST", path, caller["token"], json.dumps({**body, "release": "1.1.0"}).encode())
+        return _HttpCall("POST", path, caller["token"], json.dumps({**body, "release": "1.2.0"}).encode())
 
     def _gets(self, path: str) -> _Load:
         request = _HttpCall("GET", f"{path}/{self._cluster}", self._large["token"])

@@ -208,7 +208,7 @@ def send(application: WSGIHandler, request: BenchRequest) -> TimedResponse:
 def create_request(path: str, caller: Caller, **options: Any) -> BenchRequest:
     """Return a request that creates a cluster with a unique name."""
     body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-    return BenchRequest("POST", path, caller, {**body, "release": "1.1.0"}, **options)
+    return BenchRequest("POST", path, caller, {**body, "release": "1.2.0"}, **options)
 
 
 def list_request(path: str, caller: Caller, position: PagePosition, **options: Any) -> BenchRequest:

@@ -89,12 +89,16 @@ class RegionEntry:
 # The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
 DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
 
-# Flowplane brings only the newest release's program. The first stays known, so that its clusters can be adopted.
-RELEASES = (ReleaseEntry("1.0.0", is_offered=False), ReleaseEntry("1.1.0", upgrades_from=("1.0.0",)))
+# Flowplane brings only the newest release's program. Earlier ones stay known, so that their clusters can be adopted.
+RELEASES = (
+    ReleaseEntry("1.0.0", is_offered=False),
+    ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
+    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",)),
+)
 
 CHANNELS = (
-    ChannelEntry("stable", "Stable", default_release="1.1.0", releases=("1.1.0",)),
-    ChannelEntry("next", "Next", default_release="1.1.0", releases=("1.1.0",)),
+    ChannelEntry("stable", "Stable", default_release="1.2.0", releases=("1.2.0",)),
+    ChannelEntry("next", "Next", default_release="1.2.0", releases=("1.2.0",)),
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).

@@ -13,6 +13,8 @@ from uuid import UUID
 
 # A node writes a snapshot when it stops. After this time it is killed, which loses no data.
 STOP_GRACE_SECONDS = 30.0
+# An engine that archives its log extends the archive this often.
+ARCHIVE_INTERVAL_SECONDS = 60
 
 
 class Lifecycle(StrEnum):
@@ -61,12 +63,20 @@ def is_managed(release: str) -> bool:
     return release.startswith(MANAGED_RELEASES)
 
 
+FIRST_ARCHIVING_RELEASE = "1.2.0"
+
+
+def can_archive(release: str) -> bool:
+    """Return whether this engine release can archive its log. Earlier releases would ignore the setting."""
+    return is_managed(release) and not release.startswith(("1.0.", "1.1."))
+
+
 @dataclass(frozen=True, slots=True)
 class DesiredRelease:
     """An engine release, as a region needs it.
 
     Attributes:
-        version: such as "1.1.0"; `is_managed` holds for it.
+        version: such as "1.2.0"; `is_managed` holds for it.
         rolls_from: earlier and later releases whose nodes can run next to this release's during a rolling restart.
         upgrades_from: other releases whose data this release can read.
     """
@@ -126,6 +136,7 @@ class DesiredCluster:
         gateway: has no effect, but running nodes' digests contain it.
         manifest: the cluster's names and ids in Flowplane's database. It is stored next to the engine, so that a
             cluster whose row was lost can be found and adopted. A change restarts nothing.
+        archives_log: the engine copies its log to the backup store, for a restore to a point in time.
     """
 
     cluster_id: UUID
@@ -140,6 +151,7 @@ class DesiredCluster:
     gateway: Gateway = Gateway.EMBEDDED
     manifest: Mapping[str, str] = field(default_factory=dict)
     requires_data: bool = False
+    archives_log: bool = False
 
     @property
     def digest(self) -> str:
@@ -155,7 +167,8 @@ class DesiredCluster:
             f"disk_mib={size.disk_mib})"
         )
         gateway = "" if self.gateway is Gateway.EMBEDDED else f", {self.gateway.value!r}"
-        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway})"
+        archive = ", 'archive'" if self.archives_log else ""
+        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive})"
         return sha256(text.encode()).hexdigest()[:16]
 
     @property

@@ -74,9 +74,9 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
 
 
 def add_later_release() -> None:
-    """Add release 1.1.1 to the `next` channel, with a rolling upgrade from 1.1.0."""
-    paths = {"upgrades_from": ["1.1.0"], "rolls_from": ["1.1.0"]}
-    later, _ = Release.objects.get_or_create(version="1.1.1", defaults=paths)
+    """Add release 1.2.1 to the `next` channel, with a rolling upgrade from 1.2.0."""
+    paths = {"upgrades_from": ["1.2.0"], "rolls_from": ["1.2.0"]}
+    later, _ = Release.objects.get_or_create(version="1.2.1", defaults=paths)
     channel = Channel.objects.get(pk="next")
     channel.releases.add(later)
     Channel.objects.filter(pk="next").update(default_release=later)

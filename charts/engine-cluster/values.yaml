@@ -16,7 +16,7 @@ cluster:
   audience: ""
 
 release:
-  # Engine release, such as "1.1.0". A newer release copies the data before opening it, to allow a rollback.
+  # Engine release, such as "1.2.0". A newer release copies the data before opening it, to allow a rollback.
   version: ""
 
 image:

@@ -26,5 +26,5 @@ def install(name: str, arguments: list[str]) -> int:
 
 def _version(text: str) -> str:
     if not re.fullmatch(r"1(\.(0|[1-9][0-9]*)){2}", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a version of three numbers such as 1.1.1")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a version of three numbers such as 1.2.1")
     return text

@@ -82,7 +82,7 @@ class ReleaseForm(AvailabilityForm):
         version = self.value_of("version")
         if self.must_check("version") and not (is_managed(version) and VERSION.fullmatch(version)):
             self.refuse(
-                "version", "Give a release of Flowplane’s engine: three numbers that begin with 1, such as 1.1.1."
+                "version", "Give a release of Flowplane’s engine: three numbers that begin with 1, such as 1.2.1."
             )
         if self.changes("upgrades_from"):
             self._check_upgrades(version)

@@ -32,7 +32,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
-    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.1.1"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.2.1"},
     ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
 }
 

@@ -39,7 +39,7 @@ THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "mine"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small"},
-    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.1.1"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.2.1"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/restore-backup"): {"backup": str(uuid4())},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
     ("post", "/members/<uuid:membership_id>/role"): {"role": "viewer"},

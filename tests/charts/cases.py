@@ -36,7 +36,7 @@ MINIMAL: Values = {
         "hostName": f"{CLUSTER_ID}.region.example",
         "audience": "0c0ffee0/1",
     },
-    "release": {"version": "1.1.0"},
+    "release": {"version": "1.2.0"},
     "image": {"repository": IMAGE},
     "tls": {
         "certificate": "-----BEGIN CERTIFICATE-----\nc2VlbQ==\n-----END CERTIFICATE-----\n",
@@ -70,7 +70,7 @@ STORE = {
     "network": {"cidr": "198.51.100.7/32", "port": 9000},
 }
 MANAGED = minimal(
-    release={"version": "1.1.1"},
+    release={"version": "1.2.1"},
     size={"memoryMiB": 1024, "diskMiB": 2048, "cpuMillis": 1000},
     backupStore=STORE,
     scheduling={

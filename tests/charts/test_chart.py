@@ -245,7 +245,7 @@ def test_pod_annotations_match_its_settings(rendered: dict[str, list[Object]]) -
     assert (env["DATA_EPOCH"], env["RESTORE_FROM"]) == ("2", "another-cluster/1790000000")
     assert pod["metadata"]["annotations"] == {
         "flowplane.dev/digest": "0123456789abcdef",
-        "flowplane.dev/release": "1.1.1",
+        "flowplane.dev/release": "1.2.1",
         "flowplane.dev/data-epoch": env["DATA_EPOCH"],
         "flowplane.dev/restore-from": env["RESTORE_FROM"],
     }

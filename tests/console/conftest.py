@@ -31,4 +31,4 @@ def orders(alice: Person) -> ClusterDetail:
 @pytest.fixture
 def form_data() -> dict[str, str]:
     """Return valid data for the new cluster form."""
-    return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.1.0"}
+    return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.2.0"}

@@ -213,9 +213,9 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     assert "Medium" not in text
     form = response.context["form"]
     assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
-    assert ("next/1.1.1", "Next: 1.1.1, to test the upgrade") in form.fields["release"].choices
-    assert form.initial["release"] == "stable/1.1.0"
-    form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.1.0"}
+    assert ("next/1.2.1", "Next: 1.2.1, to test the upgrade") in form.fields["release"].choices
+    assert form.initial["release"] == "stable/1.2.0"
+    form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.2.0"}
     form_data |= {"from_backup": str(backup.pk)}
     preview = session.post(page("cluster_preview"), form_data).content.decode()
     assert "Download the backup" in preview

@@ -23,7 +23,7 @@ Browser = Callable[[Person], WebClient]
 @pytest.fixture
 def healthy(alice: Person) -> Cluster:
     """Create a healthy cluster for Alice on a channel with a newer release."""
-    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.1.0")
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.2.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -38,7 +38,7 @@ def test_resize_and_upgrade_are_shown_only_when_available(browser: Browser, alic
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
-    Release.objects.filter(pk="1.1.1").update(is_offered=False)
+    Release.objects.filter(pk="1.2.1").update(is_offered=False)
     Size.objects.filter(partitions=1).update(is_offered=False)
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) not in text
@@ -77,23 +77,23 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert "Downtime:" in text
     assert "rolls back automatically to the previous release" in text
     assert operations(alice).count() == 1
-    without_backup = {"generation": 1, "release": "1.1.1", "without_backup": "on"}
+    without_backup = {"generation": 1, "release": "1.2.1", "without_backup": "on"}
     preview = session.post(page("cluster_upgrade_preview", healthy.pk), without_backup).content.decode()
     assert "Create a backup" not in preview
     assert "<title>" not in preview
     full_page = session.post(url, {**without_backup, "foresee": "yes"}).content.decode()
     assert "Create a backup" not in full_page
     assert operations(alice).count() == 1
-    response = session.post(url, {"generation": 1, "release": "1.1.1", "accept": "yes"})
+    response = session.post(url, {"generation": 1, "release": "1.2.1", "accept": "yes"})
     assert response.headers["Location"] == page("cluster", healthy.pk)
     upgrade = operations(alice).latest("created_at")
     assert upgrade.kind == OperationKind.UPGRADE
     assert healthy.backups.get().state == BackupState.PENDING
     text = text_of(session, page("cluster", healthy.pk))
-    assert "upgrading from 1.1.0" in text
+    assert "upgrading from 1.2.0" in text
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
     assert page("cluster_suspend", healthy.pk) not in text
-    assert "1.1.0 → 1.1.1" in text_of(session, page("operation", upgrade.pk))
+    assert "1.2.0 → 1.2.1" in text_of(session, page("operation", upgrade.pk))
 
 
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:

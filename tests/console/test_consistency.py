@@ -19,7 +19,7 @@ from tests.provisioning.rows import make_backup, make_healthy
 
 @pytest.fixture
 def healthy(alice: Person) -> Cluster:
-    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.1.0")
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.2.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -27,7 +27,7 @@ def start_operation(kind: str, person: Person, cluster: Cluster) -> Operation:
     if kind == "restore":
         return services.restore_backup(actor=person.actor, cluster_id=cluster.pk, backup_id=make_backup(cluster).pk)
     if kind == "upgrade":
-        return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.1.1")
+        return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.2.1")
     return services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
 
 
@@ -100,7 +100,7 @@ def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, al
         "large",
     ]
     assert [label for _, label in fields["release"].choices] == [
-        "Stable: 1.1.0 (default)",
-        "Next: 1.1.1",
-        "Next: 1.1.0 (older)",
+        "Stable: 1.2.0 (default)",
+        "Next: 1.2.1",
+        "Next: 1.2.0 (older)",
     ]

@@ -76,12 +76,12 @@ def test_restore_test_operations_have_their_own_titles() -> None:
 def test_changes_show_the_values_before_and_after() -> None:
     changes: dict[str, Any] = {
         "data_epoch": [0, 4],
-        "release": ["1.1.0", "1.1.1"],
+        "release": ["1.2.0", "1.2.1"],
         "name": [None, "orders"],
         "is_protected": [False, True],
     }
     assert changes_of(changes) == [
-        ("Name", "orders"), ("Engine release", "1.1.0 → 1.1.1"), ("Protected", "no → yes"),
+        ("Name", "orders"), ("Engine release", "1.2.0 → 1.2.1"), ("Protected", "no → yes"),
     ]  # fmt: skip
 
 
@@ -146,7 +146,7 @@ def test_audited_changes_show_no_raw_names() -> None:
     assert audited_changes_of({"data_epoch": [0, 4]}) == [("Timeline", "0 → 4")]
 
 
-@pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.1.0-rc.1", "1.1.0"], ["1.1.0-beta.2", "1.1.0-rc.1"]])
+@pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.2.0-rc.1", "1.2.0"], ["1.2.0-beta.2", "1.2.0-rc.1"]])
 def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
     assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
     assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})

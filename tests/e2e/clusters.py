@@ -10,8 +10,8 @@ from tests.provisioning.backends.tokens import EngineClient
 
 LATER_RELEASES = """
 from provisioning.models import Channel
-for version in ("1.1.1", "1.1.2"):
-    defaults = {"upgrades_from": ["1.1.0"], "rolls_from": ["1.1.0"]}
+for version in ("1.2.1", "1.2.2"):
+    defaults = {"upgrades_from": ["1.2.0"], "rolls_from": ["1.2.0"]}
     Channel.objects.get(pk="next").releases.get_or_create(version=version, defaults=defaults)
 """
 

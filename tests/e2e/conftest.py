@@ -15,13 +15,13 @@ from tests.e2e.stack import Stack, temporary_machine
 
 @contextlib.contextmanager
 def later_releases(machine):
-    """Install the same engine as 1.1.1, and as 1.1.2 a program that exits immediately."""
+    """Install the same engine as 1.2.1, and as 1.2.2 a program that exits immediately."""
     with temporary_folder() as folder, pytest.MonkeyPatch.context() as patch:
-        broken = folder / "1.1.2"
+        broken = folder / "1.2.2"
         broken.mkdir()
         broken.chmod(0o755)
         (broken / "flowplane-engine").symlink_to("/bin/false")
-        patch.setenv("FLOWPLANE_ENGINE_RELEASES", f"{provide_engine(machine.home.cache, version='1.1.1')},{broken}")
+        patch.setenv("FLOWPLANE_ENGINE_RELEASES", f"{provide_engine(machine.home.cache, version='1.2.1')},{broken}")
         yield
 
 

@@ -53,18 +53,18 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
 
 
 def test_a_failed_upgrade_rolls_back_and_a_successful_one_leaves_a_backup(stack, customer, cluster):
-    assert "is rolled back to 1.1.0" in cluster.fail("upgrade", release="1.1.2", without_backup=True)
-    assert cluster.healthy()["release"] == "1.1.0"
+    assert "is rolled back to 1.2.0" in cluster.fail("upgrade", release="1.2.2", without_backup=True)
+    assert cluster.healthy()["release"] == "1.2.0"
     assert cluster.client.list_waiting() == {1, 2}
 
-    preview = cluster.request("upgrade?dry_run=true", release="1.1.1")
-    assert steps_of(cluster.change("upgrade", release="1.1.1")) == steps_of(preview)
-    assert '"1.1.1"' in (cluster.data / "origin.json").read_text()
+    preview = cluster.request("upgrade?dry_run=true", release="1.2.1")
+    assert steps_of(cluster.change("upgrade", release="1.2.1")) == steps_of(preview)
+    assert '"1.2.1"' in (cluster.data / "origin.json").read_text()
     assert cluster.client.complete_waiting() == {1, 2}
 
     (before,) = cluster.backups()
-    assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", "1.1.0")
-    with running_cluster(stack, customer, from_backup=before["id"], release="1.1.0") as copy:
+    assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", "1.2.0")
+    with running_cluster(stack, customer, from_backup=before["id"], release="1.2.0") as copy:
         assert copy.client.complete_waiting() == {1, 2}
     cluster.change("restore-backup", backup=before["id"])
     assert cluster.client.complete_waiting() == {1, 2}

@@ -181,12 +181,12 @@ def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger)
 
 def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engine, ledger):
     with ledger.under_load(engine):
-        roll(cluster, "upgrade", release="1.1.1")
+        roll(cluster, "upgrade", release="1.2.1")
 
     (backup,) = cluster.backups()
-    assert (backup["reason"], backup["state"], backup["release"]) == ("before_upgrade", "completed", "1.1.0")
-    assert {EngineRecord.read(node).release for node in cluster.folder.nodes()} == {"1.1.1"}
-    assert cluster.healthy()["release"] == "1.1.1"
+    assert (backup["reason"], backup["state"], backup["release"]) == ("before_upgrade", "completed", "1.2.0")
+    assert {EngineRecord.read(node).release for node in cluster.folder.nodes()} == {"1.2.1"}
+    assert cluster.healthy()["release"] == "1.2.1"
 
 
 def test_a_backup_is_restored_into_a_new_cluster_and_in_place(stack, cluster, engine, ledger):

@@ -24,7 +24,7 @@ def test_the_service_user_runs_a_node_from_the_release_alone():
         account=service_account(),
     )
 
-    assert output.strip() == release.name.split("-")[0] == "1.1.0"
+    assert output.strip() == release.name.split("-")[0] == "1.2.0"
 
 
 def test_release_is_immutable_and_built_once():
@@ -37,8 +37,8 @@ def test_release_is_immutable_and_built_once():
 
 
 def test_the_same_code_can_be_built_as_a_later_release():
-    later = provide("1.1.1")
+    later = provide("1.2.1")
 
     assert later.parent == provide().parent
-    assert later.name.startswith("1.1.1-")
-    assert subprocess.check_output([later / "flowplane-engine", "--version"], text=True) == "1.1.1\n"
+    assert later.name.startswith("1.2.1-")
+    assert subprocess.check_output([later / "flowplane-engine", "--version"], text=True) == "1.2.1\n"

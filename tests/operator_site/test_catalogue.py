@@ -28,9 +28,9 @@ GOOD = {
         "memory_mib": 256,
         "disk_mib": 128,
     },
-    Release: {"version": "1.1.7-rc.1", "upgrades_from": "1.1.0, 1.1.1", "rolls_from": "1.1.1"},
+    Release: {"version": "1.2.7-rc.1", "upgrades_from": "1.2.0, 1.2.1", "rolls_from": "1.2.1"},
     Region: {"slug": "new", "name": "New", "backend": "kubernetes", "domain": "engines.example"},
-    Channel: {"slug": "new", "name": "New", "default_release": "1.1.0", "releases": ["1.1.0", "8.5.8", "1.10.0"]},
+    Channel: {"slug": "new", "name": "New", "default_release": "1.2.0", "releases": ["1.2.0", "8.5.8", "1.10.0"]},
     Plan: {"slug": "new", "name": "New", "max_clusters": 1, "max_members": 1, "max_credentials_per_cluster": 1},
 }
 BAD = {
@@ -43,7 +43,7 @@ BAD = {
         "disk_mib": [127],
     },
     Release: {
-        "version": ["latest", "8.6.0", "1.1.7rc1", "1.1.07", ""],
+        "version": ["latest", "8.6.0", "1.2.7rc1", "1.2.07", ""],
         "upgrades_from": ["8.5.8", "1.10.0", "1.0"],
         "rolls_from": ["1.10.0"],
     },
@@ -52,7 +52,7 @@ BAD = {
         "backend": ["local"],
         "domain": ["https://a.example/", "a.example:443", "*.example", "A.example", "a..example", "192.0.2.1"],
     },
-    Channel: {"default_release": ["1.1.1", "8.5.8", "1.10.0", ""], "releases": [[]]},
+    Channel: {"default_release": ["1.2.1", "8.5.8", "1.10.0", ""], "releases": [[]]},
     Plan: {"max_members": [0], "max_credentials_per_cluster": [0]},
 }
 
@@ -105,7 +105,7 @@ def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_
     former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
     channel = Channel.objects.create(slug="old", name="Old", default_release=former)
 
-    assert not change(site, channel, name="Older", releases=["1.1.0"], default_release="1.1.0")
+    assert not change(site, channel, name="Older", releases=["1.2.0"], default_release="1.2.0")
     for row, flag in ((size, "is_offered"), (region, "is_open"), (former, "is_offered")):
         assert not change(site, row, name="Renamed")
         assert not change(site, row, **{flag: ""})
@@ -125,8 +125,8 @@ def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
 
 
 def test_a_channel_cannot_lose_its_default_release(site):
-    assert "default of the channel" in str(change(site, Release.objects.get(pk="1.1.1"), is_offered=""))
-    assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=["1.1.0"]))
+    assert "default of the channel" in str(change(site, Release.objects.get(pk="1.2.1"), is_offered=""))
+    assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=["1.2.0"]))
 
 
 def test_bootstrap_rejects_invalid_domains():

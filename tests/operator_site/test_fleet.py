@@ -58,7 +58,7 @@ def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region)
         "On a former engine": {"release": Release.objects.create(version="8.5.8")},
     }
     *rows, ahead = make_clusters(acorn, 6)
-    Cluster.objects.filter(pk=ahead.pk).update(release="1.1.1")
+    Cluster.objects.filter(pk=ahead.pk).update(release="1.2.1")
     for row, fields in zip(rows, concerns.values(), strict=True):
         Cluster.objects.filter(pk=row.pk).update(**fields)
     Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), unreachable_since=Now())

@@ -227,16 +227,16 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
 def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     url = reverse("admin:provisioning_release_add")
     refused = site.post(url, {"version": "v1.1.7", "upgrades_from": "1.0"}).content.decode()
-    assert "such as 1.1.1." in refused
+    assert "such as 1.2.1." in refused
     assert "There is no release 1.0." in refused
-    assert site.post(url, {"version": "1.1.7", "upgrades_from": "1.1.0, 1.1.1"}).status_code == 302
+    assert site.post(url, {"version": "1.2.7", "upgrades_from": "1.2.0, 1.2.1"}).status_code == 302
 
 
 def test_channel_releases_are_audited_by_version(site: WebClient, region: FakeRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
-    assert site.post(url, initial_form_data(site, url) | {"releases": ["1.1.0", "1.1.1"]}).status_code == 302
+    assert site.post(url, initial_form_data(site, url) | {"releases": ["1.2.0", "1.2.1"]}).status_code == 302
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
-    assert event.changes == {"releases": [["1.1.0"], ["1.1.0", "1.1.1"]]}
+    assert event.changes == {"releases": [["1.2.0"], ["1.2.0", "1.2.1"]]}
 
 
 def test_operator_changes_an_organizations_plan(site: WebClient, alice: Person) -> None:

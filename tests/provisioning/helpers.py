@@ -98,7 +98,12 @@ def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
     return results
 
 
-CATALOGUE_MIGRATIONS = ("0017_catalogue_of_our_own_engine", "0021_engine_release_1_1", "0022_sizes_with_several_nodes")
+CATALOGUE_MIGRATIONS = (
+    "0017_catalogue_of_our_own_engine",
+    "0021_engine_release_1_1",
+    "0022_sizes_with_several_nodes",
+    "0023_engine_release_1_2",
+)
 
 
 def migrate_catalogue(*names: str) -> None:

@@ -16,7 +16,7 @@ from provisioning.spec import (
     ReleaseState,
 )
 
-RELEASE = DesiredRelease("1.1.0")
+RELEASE = DesiredRelease("1.2.0")
 SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
 
 
@@ -26,7 +26,7 @@ def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", 
 
 
 DIGEST = desired().digest
-HEALTHY_NODE = ObservedNode(0, running=True, digest=DIGEST, release="1.1.0", responds=True, healthy=True)
+HEALTHY_NODE = ObservedNode(0, running=True, digest=DIGEST, release="1.2.0", responds=True, healthy=True)
 HEALTHY = ObservedCluster(exists=True, nodes=(HEALTHY_NODE,), available=True, release=ReleaseState.READY)
 STOPPED = ObservedCluster(exists=True, nodes=(ObservedNode(0, digest=DIGEST),), release=ReleaseState.READY)
 NOTHING = ObservedCluster()

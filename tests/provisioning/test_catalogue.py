@@ -71,21 +71,24 @@ def test_the_former_engines_sizes_come_back_unchanged() -> None:
 
 
 @pytest.mark.django_db
-def test_a_cluster_on_the_first_release_stays_on_it_and_can_upgrade(alice, region) -> None:
-    Release.objects.filter(pk="1.0.0").update(is_offered=True)
+@pytest.mark.parametrize(("earlier", "size"), [("1.0.0", "small"), ("1.1.0", "resilient")])
+def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, region, earlier, size) -> None:
+    Release.objects.filter(pk=earlier).update(is_offered=True)
     for channel in Channel.objects.all():
-        channel.releases.set(["1.0.0"])
-    Channel.objects.update(default_release="1.0.0")
-    Release.objects.filter(pk="1.1.0").delete()
-    cluster = create_healthy(alice, cluster_request())
+        channel.releases.set([earlier])
+    Channel.objects.update(default_release=earlier)
+    Release.objects.filter(pk__gt=earlier).delete()
+    cluster = create_healthy(alice, cluster_request(size=size))
 
-    migrate_catalogue("0021_engine_release_1_1")
+    migrate_catalogue("0021_engine_release_1_1", "0023_engine_release_1_2")
 
-    assert set(Channel.objects.values_list("default_release", flat=True)) == {"1.1.0"}
-    assert (reloaded(cluster).release_id, reloaded(cluster).release.is_offered) == ("1.0.0", True)
-    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.1.0")
+    assert set(Channel.objects.values_list("default_release", flat=True)) == {"1.2.0"}
+    assert set(Release.objects.filter(is_offered=True).values_list("pk", flat=True)) == {earlier, "1.2.0"}
+    assert Release.objects.get(pk="1.2.0").rolls_from == ["1.1.0"]
+    assert reloaded(cluster).release_id == earlier
+    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.2.0")
     reconcile_until_idle(cluster)
-    assert region.clusters[cluster.pk].nodes[0].release == "1.1.0"
+    assert region.clusters[cluster.pk].nodes[0].release == "1.2.0"
 
 
 @pytest.mark.django_db
@@ -103,10 +106,10 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
     assert sizes.keys() == {size.slug for size in (*SIZES, *LARGER_SIZES)} - {"small-plus"} | {"xl"}
     assert sizes["micro"][:2] == ("Our own", 500)
     frozen = Channel.objects.get(slug="frozen")
-    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.1.0")
+    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.2.0")
     offered = dict(frozen.releases.values_list("version", "is_offered"))
-    assert offered == {"8.5.9": False, "1.0.0": False, "1.1.0": True}
-    assert Channel.objects.get(slug="next").default_release_id == "1.1.1"
+    assert offered == {"8.5.9": False, "1.0.0": False, "1.1.0": False, "1.2.0": True}
+    assert Channel.objects.get(slug="next").default_release_id == "1.2.1"
 
 
 @pytest.mark.django_db

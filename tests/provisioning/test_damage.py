@@ -28,7 +28,7 @@ EXITS = pytest.mark.parametrize("exits", [False, True], ids=["keeps running", "e
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(channel="next", release="1.1.0"))
+    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
 
 
 def reconcile_repeatedly(cluster: Cluster, number: int = 8) -> None:

@@ -113,7 +113,7 @@ def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: Fak
         (services.revoke_access, {}),
         (services.back_up_cluster, {}),
         (services.resize_cluster, {"size": "small-plus"}),
-        (services.upgrade_cluster, {"release": "1.1.0"}),
+        (services.upgrade_cluster, {"release": "1.2.0"}),
     ],
 )
 def test_engine_changes_are_rejected(
@@ -147,7 +147,7 @@ def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Pers
         (services.revoke_access, {}, {}),
         (services.back_up_cluster, {}, {}),
         (services.resize_cluster, {"size": "small-plus"}, {}),
-        (services.upgrade_cluster, {"release": "1.1.1"}, {"rollout_deadline": PAST}),
+        (services.upgrade_cluster, {"release": "1.2.1"}, {"rollout_deadline": PAST}),
         (services.request_deletion, {}, {"delete_after": PAST}),
         (services.request_deletion, {"purge": True}, {}),
     ],
@@ -241,7 +241,7 @@ def test_move_supports_dry_run_preconditions_and_idempotency(
 ) -> None:
     client, url = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
     preview = client.post(f"{url}?dry_run=true").json()
-    assert preview["changes"] == {"release": ["8.5.8", "1.1.0"]}
+    assert preview["changes"] == {"release": ["8.5.8", "1.2.0"]}
     assert (preview["reversible"], preview["interrupts_engine"]) == (False, True)
     assert client.post(url, headers={"If-Match": '"99"'}).status_code == 412
     reconcile_fully(old)

@@ -47,13 +47,13 @@ database = pytest.mark.django_db
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(channel="next", release="1.1.0"))
+    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
 
 
 @pytest.fixture
 def other(alice: Person, healthy: Cluster) -> Cluster:
     """A second cluster with the same organization and size."""
-    return create_healthy(alice, cluster_request(name="other", channel="next", release="1.1.0"))
+    return create_healthy(alice, cluster_request(name="other", channel="next", release="1.2.0"))
 
 
 @pytest.fixture

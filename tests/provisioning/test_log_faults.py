@@ -27,13 +27,13 @@ CHANGES = {
     "none": None,
     "revoke access": (services.revoke_access, {}),
     "fewer nodes": (services.resize_cluster, {"size": "resilient"}),
-    "upgrade": (services.upgrade_cluster, {"release": "1.1.1", "without_backup": True}),
+    "upgrade": (services.upgrade_cluster, {"release": "1.2.1", "without_backup": True}),
 }
 
 
 @pytest.fixture
 def five_nodes(alice, region):
-    return create_healthy(alice, cluster_request(size="resilient-plus", channel="next", release="1.1.0"))
+    return create_healthy(alice, cluster_request(size="resilient-plus", channel="next", release="1.2.0"))
 
 
 @pytest.mark.parametrize("fault", FAULTS)

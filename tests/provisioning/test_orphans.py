@@ -195,7 +195,7 @@ def test_orphan_with_an_invalid_manifest_is_not_adopted(
     alice: Person, region_row: RegionRow, change: dict[str, Any], message: str
 ) -> None:
     manifest = {"organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small"}
-    manifest |= {"channel": "stable", "release": "1.1.0", "partitions": "1", "data_epoch": "0", **change}
+    manifest |= {"channel": "stable", "release": "1.2.0", "partitions": "1", "data_epoch": "0", **change}
     found = FoundCluster(uuid4(), manifest={key: value for key, value in manifest.items() if value is not None})
     orphans.record_found(region_row, [found])
     entry = Orphan.objects.get(cluster_id=found.cluster_id)

@@ -43,8 +43,8 @@ from provisioning.spec import (
 )
 from tests.provisioning.snapshots import HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 
-NEXT = DesiredRelease("1.1.1")
-ROLLING = replace(NEXT, rolls_from=("1.1.0",))
+NEXT = DesiredRelease("1.2.1")
+ROLLING = replace(NEXT, rolls_from=("1.2.0",))
 THREE = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
 FOUR = replace(THREE, nodes=4)
 BACKUP = BackupRef(UUID(int=2), 7)
@@ -57,7 +57,7 @@ def of_three(**overrides: Any) -> DesiredCluster:
 
 DIGEST_OF_THREE = of_three().digest
 NODES = (0, 1, 2)
-ROLLED_BACK = of_three(release=replace(RELEASE, rolls_from=("1.1.1",)))
+ROLLED_BACK = of_three(release=replace(RELEASE, rolls_from=("1.2.1",)))
 
 
 def observed_cluster(*observed_nodes: ObservedNode, **overrides: Any) -> ObservedCluster:
@@ -72,7 +72,7 @@ def up(node_id: int, **overrides: Any) -> ObservedNode:
 
 
 def down(node_id: int, **overrides: Any) -> ObservedNode:
-    return ObservedNode(node_id, digest=DIGEST_OF_THREE, release="1.1.0", **overrides)
+    return ObservedNode(node_id, digest=DIGEST_OF_THREE, release="1.2.0", **overrides)
 
 
 def single_node(**overrides: Any) -> ObservedCluster:
@@ -157,7 +157,7 @@ def test_next_action_for_three_nodes(observed: ObservedCluster, expected: Action
 
 def test_nodes_restart_one_at_a_time_and_only_while_the_others_are_healthy() -> None:
     target = of_three(audience="a/2")
-    ahead = up(2, release="1.1.0")
+    ahead = up(2, release="1.2.0")
     assert next_action(target, observed_cluster()) == StopEngine((2,), StepKind.ROLLING_RESTART)
     stopping = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
     assert next_action(target, stopping) == Wait(StepKind.ROLLING_RESTART)
@@ -180,7 +180,7 @@ def test_an_incompatible_release_restarts_all_nodes_at_once() -> None:
 
 
 def test_a_rolling_upgrade_is_rolled_back_one_node_at_a_time() -> None:
-    first, second = (replace(up(node_id), digest="later", release="1.1.1") for node_id in (2, 1))
+    first, second = (replace(up(node_id), digest="later", release="1.2.1") for node_id in (2, 1))
     rolling = StepKind.ROLLING_RESTART
     assert next_action(ROLLED_BACK, observed_cluster(up(0), second, first)) == StopEngine((2,), rolling)
     unhealthy = replace(second, healthy=False)
@@ -353,7 +353,7 @@ def test_simulation_terminates_with_an_unknown_node_digest() -> None:
 
 
 def test_simulation_terminates_while_a_replaced_node_is_stopping() -> None:
-    upgraded = replace(up(2, stopping=True), digest="later", release="1.1.1")
+    upgraded = replace(up(2, stopping=True), digest="later", release="1.2.1")
     replaced = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
     assert simulate(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
     assert StepKind.STOP_ENGINE not in simulate(ROLLED_BACK, observed_cluster(up(0), up(1), upgraded))
@@ -389,7 +389,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         stopping=st.booleans(),
         stopping_seconds=st.floats(0, 100),
         digest=st.sampled_from(["", "old", target.digest]),
-        release=st.sampled_from(["", "1.1.0", "1.1.1"]),
+        release=st.sampled_from(["", "1.2.0", "1.2.1"]),
         responds=st.booleans(),
         healthy=st.booleans(),
         has_desired_data=st.booleans(),

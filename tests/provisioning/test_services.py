@@ -64,7 +64,7 @@ def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person
         ({"size": "huge"}, InvalidSpec, "plan_type"),
         ({"channel": "nightly"}, InvalidSpec, "channel"),
         ({"release": "9.9.9"}, InvalidSpec, "release"),
-        ({"release": "1.1.1"}, InvalidSpec, "release"),
+        ({"release": "1.2.1"}, InvalidSpec, "release"),
         ({"stage": "production"}, InvalidSpec, "stage"),
         ({"name": ""}, InvalidName, "name"),
         ({"name": "x" * 51}, InvalidName, "name"),

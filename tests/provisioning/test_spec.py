@@ -3,7 +3,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from provisioning.catalogue import SIZES
-from provisioning.spec import DesiredSize, Gateway, Lifecycle
+from provisioning.spec import DesiredSize, Gateway, Lifecycle, can_archive
 from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
 
@@ -11,12 +11,18 @@ def test_the_digest_changes_with_every_setting_that_needs_a_restart() -> None:
     base = desired()
     changed = [
         replace(base, audience="a/2"),
-        replace(base, release=replace(RELEASE, version="1.1.1")),
+        replace(base, release=replace(RELEASE, version="1.2.1")),
         replace(base, size=replace(SIZE, heap_mib=192)),
         replace(base, host_name="b.example"),
         replace(base, gateway=Gateway.STANDALONE),
+        replace(base, archives_log=True),
     ]
     assert len({base.digest, *(other.digest for other in changed)}) == len(changed) + 1
+
+
+def test_releases_can_archive_from_1_2_on() -> None:
+    releases = ["", "1.0.0", "1.1.7", "1.2.0-rc.1", "1.2.0", "1.10.0", "8.6.0"]
+    assert [release for release in releases if can_archive(release)] == ["1.2.0-rc.1", "1.2.0", "1.10.0"]
 
 
 def test_the_digest_ignores_lifecycle_and_generation() -> None:

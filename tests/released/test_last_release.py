@@ -111,7 +111,7 @@ def test_backup_restores_all_rows_and_gets_the_current_catalogue(
     releases = {
         channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
     }
-    assert releases == {"stable": ["1.1.0"], "next": ["1.1.0"]}
+    assert releases == {"stable": ["1.2.0"], "next": ["1.2.0"]}
 
 
 def test_pending_deletions_are_not_executed(stack: Stack) -> None:
@@ -151,7 +151,7 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     assert ada.wait_for_operation(move)["state"] == "succeeded"
 
     after = ada.wait_for_phase(ORDERS, "healthy")
-    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.1.0")
+    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.2.0")
     assert [item["id"] for item in ada.api("GET", f"{address}/operations")["items"][1:]] == [
         item["id"] for item in history
     ]

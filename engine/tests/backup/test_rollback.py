@@ -9,8 +9,8 @@ from tests.node.process import ROOT
 
 
 def later_release(change="pass"):
-    """Return the program of a release 1.1.1: this code, but for a change."""
-    lines = ["import flowplane_engine as engine", "engine.__version__ = '1.1.1'"]
+    """Return the program of a release 1.2.1: this code, but for a change."""
+    lines = ["import flowplane_engine as engine", "engine.__version__ = '1.2.1'"]
     lines += ["from flowplane_engine import __main__ as command", change, "command.main()"]
     return "-c", "\n".join(lines)
 
@@ -23,7 +23,7 @@ def upgrade(node):
 def test_rollback_keeps_what_the_later_release_acknowledged(node):
     before = node.create()
     upgrade(node)
-    assert (node.status()["version"], node.status()["keeps_previous"]) == ("1.1.1", True)
+    assert (node.status()["version"], node.status()["keeps_previous"]) == ("1.2.1", True)
     after = node.create()
 
     restart(node)
@@ -56,7 +56,7 @@ def test_rollback_from_a_later_format_requires_the_copy(node):
     node.stop()
     (node.folder / "format").write_text("3")
     assert node.fail_to_start()[0] == 5
-    assert "1.1.1" in (node.folder / "origin.json").read_text()
+    assert "1.2.1" in (node.folder / "origin.json").read_text()
 
 
 def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node):
@@ -66,7 +66,7 @@ def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node)
 
     assert node.wait() == 9
     assert not (node.folder / "previous").exists()
-    assert "1.1.0" in (node.folder / "origin.json").read_text()
+    assert "1.2.0" in (node.folder / "origin.json").read_text()
 
 
 def outcomes_of_kills(node, release, *options):
@@ -83,16 +83,16 @@ def test_a_kill_anywhere_in_a_restore_or_its_rollback_changes_nothing(node, pref
     node.create()
     prefix.fetch(node, 1)
 
-    assert outcomes_of_kills(node, "1.1.0", *prefix.restoring(1)) == {"[1, [2]]"}
+    assert outcomes_of_kills(node, "1.2.0", *prefix.restoring(1)) == {"[1, [2]]"}
     restart(node, *prefix.restoring(1))
-    assert outcomes_of_kills(node, "1.1.0", "--data-epoch", "0") == {"[2, [1]]"}
+    assert outcomes_of_kills(node, "1.2.0", "--data-epoch", "0") == {"[2, [1]]"}
 
 
 def test_a_kill_anywhere_in_an_upgrade_or_its_rollback_changes_nothing(node):
     node.create()
 
-    assert outcomes_of_kills(node, "1.1.1") == {"[1, [1]]"}
+    assert outcomes_of_kills(node, "1.2.1") == {"[1, [1]]"}
     upgrade(node)
     node.create()
     (node.folder / "format").write_text("3")
-    assert outcomes_of_kills(node, "1.1.0") == {"[1, [2]]"}
+    assert outcomes_of_kills(node, "1.2.0") == {"[1, [2]]"}

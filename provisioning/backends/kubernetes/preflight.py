@@ -16,7 +16,7 @@ from provisioning.backends.kubernetes.values import RETIRED_INGRESS, uses_retire
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 _SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
-_SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.1.0"), _SIZE, "", "")
+_SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.2.0"), _SIZE, "", "")
 
 
 def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iterator[str]:

@@ -333,7 +333,7 @@ spec:
       annotations:
         flowplane.dev/data-epoch: '2'
         flowplane.dev/digest: 0123456789abcdef
-        flowplane.dev/release: 1.1.1
+        flowplane.dev/release: 1.2.1
         flowplane.dev/restore-from: another-cluster/1790000000
     spec:
       serviceAccountName: engine
@@ -358,7 +358,7 @@ spec:
         operator: Exists
       containers:
       - name: engine
-        image: registry.example/engine:1.1.1
+        image: registry.example/engine:1.2.1
         imagePullPolicy: IfNotPresent
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE

@@ -31,8 +31,8 @@ BACKUPS = "/api/v1/backups"
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    """A healthy cluster on 1.1.0, in a channel that also has 1.1.1."""
-    request = cluster_request(channel="next", release="1.1.0")
+    """A healthy cluster on 1.2.0, in a channel that also has 1.2.1."""
+    request = cluster_request(channel="next", release="1.2.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -58,7 +58,7 @@ def test_backup_is_taken_and_listed(api: Api, alice: Person, region: FakeRegion)
     assert (pending["state"], pending["reason"], pending["finished_at"]) == ("wanted", "asked_for", None)
     reconcile_until_idle(cluster)
     taken = client.get(f"{BACKUPS}/{pending['id']}").json()
-    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.1.0")
+    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.2.0")
     assert (taken["brokers"], taken["partitions"], taken["replication_factor"]) == (1, 1, 1)
     assert client.get(url).json()["last_backup_at"] == taken["created_at"]
     assert client.get(response["Location"]).json()["state"] == "succeeded"
@@ -182,7 +182,7 @@ def test_restore_requires_the_delete_permission(api: Api, bob: Person, backup: B
         ({"state": "failed"}, "backup_not_usable"),
         ({"state": "removed"}, "backup_not_usable"),
         ({"partitions": 3}, "backup_not_usable"),
-        ({"release_id": "1.1.1"}, "backup_not_usable"),
+        ({"release_id": "1.2.1"}, "backup_not_usable"),
     ],
 )
 def test_unusable_backup_is_rejected(api: Api, alice: Person, healthy: Cluster, overrides: Any, code: str) -> None:
@@ -206,7 +206,7 @@ def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backu
     response = api(alice).post(CLUSTERS, body, format="json")
     assert response.status_code == 202, response.content
     copy = response.json()["cluster"]
-    assert (copy["release"], copy["data_source"]["cluster_id"]) == ("1.1.0", str(backup.cluster_id))
+    assert (copy["release"], copy["data_source"]["cluster_id"]) == ("1.2.0", str(backup.cluster_id))
     assert "restore_data" in [step["kind"] for step in response.json()["operation"]["steps"]]
 
 

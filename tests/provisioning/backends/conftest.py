@@ -64,7 +64,7 @@ class LocalHarness:
             cluster_id=cluster_id,
             spec_generation=1,
             lifecycle=Lifecycle.RUNNING,
-            release=DesiredRelease("1.1.0"),
+            release=DesiredRelease("1.2.0"),
             size=SMALL,
             audience=f"{cluster_id}/1",
             host_name=f"{cluster_id}.local.flowplane.localhost",
@@ -199,7 +199,7 @@ def local_region(open_folder: Path, region_ports: range) -> Iterator[LocalSettin
         ca_cert=open_folder / "ca.pem",
         ca_key=open_folder / "ca.key",
         ports=region_ports,
-        releases={"1.1.0": sleeper},
+        releases={"1.2.0": sleeper},
         memory_budget_mib=10_000,
     )
     stop_all(home, grace_seconds=5)

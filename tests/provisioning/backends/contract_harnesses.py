@@ -20,7 +20,7 @@ from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 # This release never starts: its program exits immediately, and it has no image.
-BROKEN = DesiredRelease("1.1.2")
+BROKEN = DesiredRelease("1.2.2")
 
 
 @dataclass
@@ -44,11 +44,11 @@ Harness = LocalEngineHarness | KubernetesHarness
 
 
 def install_releases(folder: Path) -> dict[str, Path]:
-    """Return the local programs of 1.1.0, of the same code as 1.1.1, and of `BROKEN`."""
-    later, broken = provide_engine(locate().cache, version="1.1.1"), folder / "broken"
+    """Return the local programs of 1.2.0, of the same code as 1.2.1, and of `BROKEN`."""
+    later, broken = provide_engine(locate().cache, version="1.2.1"), folder / "broken"
     broken.write_text("#!/bin/sh\nexit 1\n")
     broken.chmod(0o755)
-    return {**settings.ENGINE_RELEASES, "1.1.1": later / "flowplane-engine", BROKEN.version: broken}
+    return {**settings.ENGINE_RELEASES, "1.2.1": later / "flowplane-engine", BROKEN.version: broken}
 
 
 @contextmanager

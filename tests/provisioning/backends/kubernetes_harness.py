@@ -43,8 +43,8 @@ subjects: [{kind: ServiceAccount, name: flowplane-region, namespace: kube-system
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 REPLICATED = replace(SMALL, nodes=3, partitions=3, replication_factor=3)
-FIRST = DesiredRelease("1.1.0")
-NEXT = DesiredRelease("1.1.1")
+FIRST = DesiredRelease("1.2.0")
+NEXT = DesiredRelease("1.2.1")
 # This image does not exist and is never pulled: simulated nodes run nothing.
 IMAGE = "registry.invalid/engine"
 

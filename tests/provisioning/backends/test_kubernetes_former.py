@@ -60,7 +60,7 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
     kubernetes: Kubernetes, region: KubernetesSettings, nodes: int, gateways: int, edge: str
 ) -> None:
     harness = KubernetesHarness(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
-    desired = harness.desired(manifest={"release": "1.1.0"})
+    desired = harness.desired(manifest={"release": "1.2.0"})
     namespace, former, cluster_id = harness.namespace(desired), harness.backend.former, desired.cluster_id
     create_former_objects(
         namespace, desired, nodes=nodes, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"

@@ -52,7 +52,7 @@ def namespace(**metadata: Any) -> dict[str, Any]:
     return {"metadata": {"name": f"fp-{CLUSTER_ID}", "labels": LABELS, **metadata}}
 
 
-def workload(replicas: int = 1, release: str = "1.1.0", timeline: int = 0, age_seconds: float = 60) -> dict[str, Any]:
+def workload(replicas: int = 1, release: str = "1.2.0", timeline: int = 0, age_seconds: float = 60) -> dict[str, Any]:
     started = {"flowplane.dev/digest": DESIRED.digest, "flowplane.dev/release": release}
     started["flowplane.dev/data-epoch"] = str(timeline)
     return {
@@ -312,10 +312,10 @@ def test_release_that_fails_to_start_can_be_rolled_back() -> None:
 
 
 def test_suspended_cluster_reports_its_last_configuration() -> None:
-    observed = observe(RESTORED, stateful_set=workload(0, "1.1.1"))
+    observed = observe(RESTORED, stateful_set=workload(0, "1.2.1"))
 
     assert (observed.running, observed.waits_for) == (False, "")
-    assert (observed.node(0).release, observed.node(0).has_desired_data) == ("1.1.1", False)
+    assert (observed.node(0).release, observed.node(0).has_desired_data) == ("1.2.1", False)
     assert next_action(RESTORED, observed) == StartEngine((0,))
 
 

@@ -32,12 +32,12 @@ def namespace(cluster_id: UUID, manifest: str) -> dict[str, Any]:
     return {"metadata": {**metadata, "labels": dict(labels_for(cluster_id)), "annotations": annotations}}
 
 
-BOTH = [namespace(FORMER, '{"release": "8.6.0"}'), namespace(MANAGED, '{"release": "1.1.0"}')]
+BOTH = [namespace(FORMER, '{"release": "8.6.0"}'), namespace(MANAGED, '{"release": "1.2.0"}')]
 
 
 @pytest.mark.parametrize(
     ("manifest", "release"),
-    [('{"release": "8.5.8"}', "8.5.8"), ('{"release": "1.1.0"}', ""), ("{}", ""), ("", ""), ("[]", ""), ("torn", "")],
+    [('{"release": "8.5.8"}', "8.5.8"), ('{"release": "1.2.0"}', ""), ("{}", ""), ("", ""), ("[]", ""), ("torn", "")],
 )
 def test_manifest_shows_whether_a_cluster_is_managed(manifest: str, release: str) -> None:
     assert unmanaged_release(namespace(FORMER, manifest)) == release

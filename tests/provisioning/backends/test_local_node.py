@@ -63,9 +63,9 @@ def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatc
 
 def test_low_disk_space_is_reported(harness, cluster):
     program = harness.region.path / "with-large-reserve"
-    program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.1.0"]}" --disk-reserve {2**40}\n')
+    program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.2.0"]}" --disk-reserve {2**40}\n')
     program.chmod(0o755)
-    harness.with_settings(releases={"1.1.0": program}).start(cluster, [0], fencing_token=1)
+    harness.with_settings(releases={"1.2.0": program}).start(cluster, [0], fencing_token=1)
 
     observed = await_observed(harness.backend, cluster, lambda observed: observed.node(0).responds)
 

@@ -142,7 +142,7 @@ def test_a_single_node_gets_no_settings_or_ports_of_a_replicated_log(harness, pa
 
 @pytest.mark.parametrize(
     ("version", "size"),
-    [("1.0.0", THREE_NODES), ("1.0.0", replace(SMALL, partitions=2)), ("1.1.0", replace(SMALL, nodes=2))],
+    [("1.0.0", THREE_NODES), ("1.0.0", replace(SMALL, partitions=2)), ("1.2.0", replace(SMALL, nodes=2))],
 )
 def test_a_layout_that_the_release_cannot_run_is_rejected(harness, version, size):
     backend = harness.with_settings(releases={version: Path("/bin/true")})

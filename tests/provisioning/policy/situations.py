@@ -10,7 +10,7 @@ from provisioning.spec import Lifecycle
 NOW = datetime(2030, 1, 2, 3, 4, tzinfo=UTC)
 MAINTENANCE = RegionStatus("North", maintenance_since=NOW, maintenance_note="Until noon.")
 
-HEALTHY = Situation("1.1.1", is_available=True)
+HEALTHY = Situation("1.2.1", is_available=True)
 FORMER = Situation("8.7.0", former_engine=FormerEngineStatus(is_running=True, has_data=True))
 STOPPED = FormerEngineStatus(FormerState.STOPPED, is_running=False, has_data=True)
 
@@ -25,8 +25,8 @@ SITUATIONS = {
     "suspended": healthy(lifecycle=Lifecycle.SUSPENDED, is_available=False),
     "protected": healthy(is_protected=True),
     "resizing": healthy(operation=OperationKind.RESIZE),
-    "upgrading": healthy(rollout=Rollout("1.1.0"), operation=OperationKind.UPGRADE),
-    "upgrade failed": healthy(rollout=Rollout("1.1.0", has_failed_irreversibly=True)),
+    "upgrading": healthy(rollout=Rollout("1.2.0"), operation=OperationKind.UPGRADE),
+    "upgrade failed": healthy(rollout=Rollout("1.2.0", has_failed_irreversibly=True)),
     "restoring": healthy(rollout=Rollout(), operation=OperationKind.RESTORE_BACKUP),
     "paused": healthy(pause_reason=PauseReason.STALE_DATABASE),
     "maintenance": healthy(region=MAINTENANCE),

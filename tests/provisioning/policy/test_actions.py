@@ -26,7 +26,7 @@ DESIRED = DesiredCluster(
     uuid4(),
     1,
     Lifecycle.RUNNING,
-    DesiredRelease("1.1.1", upgrades_from=("1.1.0",)),
+    DesiredRelease("1.2.1", upgrades_from=("1.2.0",)),
     DesiredSize(1, 1, 1, 512, 0, 1024),
     "audience",
     "host",
@@ -73,9 +73,9 @@ def running(release):
         ),
         (AWAIT, "upgrading", {}, {"rollout_deadline": PAST}, "upgrade_failed"),
         (AWAIT, "upgrading after an outage", {}, {"rollout_deadline": PAST}, None),
-        (STOP, "healthy", running("1.1.0"), {}, None),
-        (STOP, "healthy", running("1.2.0"), {}, "held_back"),
-        (STOP, "healthy", running("1.2.0") | {"keeps_previous": True}, {}, None),
+        (STOP, "healthy", running("1.2.0"), {}, None),
+        (STOP, "healthy", running("1.3.0"), {}, "held_back"),
+        (STOP, "healthy", running("1.3.0") | {"keeps_previous": True}, {}, None),
         (PrepareRelease(), "resizing", {"release": ReleaseState.FAILED}, {}, None),
         (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {}, "release_unavailable"),
         (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {"failures": 1}, None),
@@ -115,11 +115,11 @@ def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, exp
 @pytest.mark.parametrize(
     ("situation", "replicas", "serving", "expected"),
     [
-        ("resizing", 1, "1.1.1", False),
-        ("restoring", 3, "1.1.1", True),
-        ("upgrading", 1, "1.1.1", True),
-        ("upgrading", 3, "1.1.0", True),
-        ("upgrading", 3, "1.1.1", True),
+        ("resizing", 1, "1.2.1", False),
+        ("restoring", 3, "1.2.1", True),
+        ("upgrading", 1, "1.2.1", True),
+        ("upgrading", 3, "1.2.0", True),
+        ("upgrading", 3, "1.2.1", True),
     ],
 )
 def test_a_failed_rollout_is_rolled_back_whichever_release_serves(situation, replicas, serving, expected):

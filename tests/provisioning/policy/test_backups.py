@@ -25,6 +25,6 @@ UNUSABLE, BUSY = "backup_not_usable", "change_under_way"
     ],
 )
 def test_refusals(fields, test, copy, restore, delete, relevant):
-    backup = BackupSituation(**{"release": "1.1.0"} | fields)
+    backup = BackupSituation(**{"release": "1.2.0"} | fields)
     assert [code_of(backup_refusal(use, backup)) for use in BackupUse] == [test, copy, restore, delete]
     assert {use for use in BackupUse if is_backup_use_relevant(use, backup)} == relevant

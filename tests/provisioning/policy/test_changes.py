@@ -82,7 +82,7 @@ def test_relevant_changes(name, relevant):
     [("suspended", None), ("restoring", None), ("upgrading", "change_under_way"), ("undo window", "already_deleting")],
 )
 def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
-    assert code_of(change_refusal(Change.UPGRADE, SITUATIONS[name], release="1.1.1")) == code
+    assert code_of(change_refusal(Change.UPGRADE, SITUATIONS[name], release="1.2.1")) == code
 
 
 @pytest.mark.parametrize(
@@ -107,7 +107,7 @@ def test_deleting_old_data_after_the_move(fields, code):
         (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
         (healthy(operation=OperationKind.BACK_UP), "A backup of this cluster is in progress."),
         (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
-        (SITUATIONS["upgrading"], "The upgrade from 1.1.0 to 1.1.1 is in progress."),
+        (SITUATIONS["upgrading"], "The upgrade from 1.2.0 to 1.2.1 is in progress."),
         (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
         (healthy(rollout=Rollout()), "The restore of a backup has failed. Retry or cancel it."),
         (SITUATIONS["deleting"], "can no longer be undone"),

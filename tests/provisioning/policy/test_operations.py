@@ -14,7 +14,7 @@ from tests.provisioning.policy.situations import SITUATIONS, code_of, healthy
 FAILED = {"state": OperationState.FAILED, "error_code": "stalled"}
 NO_RETRY, NO_CANCEL, NO_FORCE = "not_retryable", "not_cancellable", "not_forceable"
 SITUATIONS = SITUATIONS | {
-    "committed": healthy(rollout=Rollout("1.1.0", is_committed=True)),
+    "committed": healthy(rollout=Rollout("1.2.0", is_committed=True)),
     "deleting, paused": replace(SITUATIONS["deleting"], pause_reason=PauseReason.DELETION_LIMIT),
 }
 

@@ -45,7 +45,7 @@ class Customer:
     timeout_seconds: float = TIMEOUT_SECONDS
 
     def create(self, **overrides: Any) -> Operation:
-        request = cluster_request(region=self.slug, channel="next", release="1.1.0", **overrides)
+        request = cluster_request(region=self.slug, channel="next", release="1.2.0", **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
     def request_change(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
