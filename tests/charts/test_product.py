@@ -222,8 +222,21 @@ def test_each_pod_reads_only_the_secrets_it_needs(objects: list[Object]) -> None
         authority = read.get("flowplane-authority", set())
         assert ("tls.key" in authority) is is_reconciler
         assert ("tls.crt" in authority) is (is_reconciler or component == "web")
-        assert "flowplane-backup-store" not in read or is_reconciler
+        assert "flowplane-backup-store" not in read or is_reconciler or component == "web"
         assert "flowplane-oidc" not in read or component == "web"
+
+
+@pytest.mark.parametrize("web_secret", ["", "fewer-rights"])
+def test_web_gets_the_backup_store_with_its_own_keys_if_it_has_any(helm: str, web_secret: str) -> None:
+    store = {"enabled": True, "endpoint": "https://store.example", "bucket": "engines", "webSecret": web_secret}
+    region = {"values": {"backupStore": {"network": {"cidr": "198.51.100.7/32"}}}}
+    objects = render(helm, external(backupStore=store, region=region, networkPolicy={"enabled": False}))
+
+    (web,) = pod(objects, "web")["containers"]
+    assert {"name": "FLOWPLANE_BACKUP_S3_BUCKET", "value": "engines"} in web["env"]
+    shared = "flowplane-backup-store"
+    assert secrets(pod(objects, "web")).keys() & {shared, "fewer-rights"} == {web_secret or shared}
+    assert secrets(pod(objects, "worker")).keys() & {shared, "fewer-rights"} == {shared}
 
 
 def test_the_operators_second_factor_can_be_switched_off(helm: str) -> None:
@@ -424,7 +437,7 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         store = {443} if name == "everything" else set()
         stores, outside = {53, 5353, 5432, 6379}, {587, 6443}
         provider = {443} if name == "sign-in" else set()
-        assert reach["web"] == stores | provider, "web is exposed, so it may reach only what it needs"
+        assert reach["web"] == stores | provider | store, "web is exposed, so it may reach only what it needs"
         assert reach["worker"] == reach["clock"] == stores | outside | store
         assert reach["watch"] == stores | {6443}
         assert reach["migration"] == {53, 5353, 5432}

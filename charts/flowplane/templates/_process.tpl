@@ -85,7 +85,7 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- if and $values.region.kubeconfigSecret (or $isReconciler (eq .component "watch")) }}
   - {name: FLOWPLANE_KUBECONFIG_DIR, value: /etc/kubeconfigs}
   {{- end }}
-  {{- if and $values.backupStore.enabled $isReconciler }}
+  {{- if and $values.backupStore.enabled (or $isReconciler (eq .component "web")) }}
   - {name: FLOWPLANE_BACKUP_S3_ENDPOINT, value: {{ $values.backupStore.endpoint | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_REGION, value: {{ $values.backupStore.region | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_BUCKET, value: {{ $values.backupStore.bucket | quote }}}
@@ -167,9 +167,9 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
       {{- if $hasAuthorityKey }}
             - {key: {{ ($values.authority.secretKeys).key | default "tls.key" | quote }}, path: authority.key}
       {{- end }}
-      {{- if and $isReconciler $values.backupStore.enabled }}
+      {{- if and $values.backupStore.enabled (or $isReconciler (eq .component "web")) }}
       - secret:
-          name: {{ $values.backupStore.existingSecret | quote }}
+          name: {{ and (not $isReconciler) $values.backupStore.webSecret | default $values.backupStore.existingSecret | quote }}
           items:
             - {key: {{ ($values.backupStore.secretKeys).accessKey | default "access-key" | quote }}, path: store-access-key}
             - {key: {{ ($values.backupStore.secretKeys).secretKey | default "secret-key" | quote }}, path: store-secret-key}

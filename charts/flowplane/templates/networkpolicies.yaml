@@ -99,7 +99,7 @@ spec:
 {{- end }}
 {{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
 {{- if .Values.backupStore.enabled }}
-{{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "worker" "clock")) }}
+{{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "web" "worker" "clock")) }}
 {{- end }}
 {{- if ((.Values.signIn).oidc).enabled }}
 {{- $destinations = append $destinations (dict "name" "oidc" "target" (merge (dict) $policy.oidc (dict "port" 443)) "from" (list "web")) }}
