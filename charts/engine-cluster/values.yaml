@@ -113,6 +113,9 @@ backupStore:
     cidr: ""
     port: 443
 
+# How often the engine copies its log to backupStore, for a restore to a point in time. 0 is off. Needs release 1.2.
+archiveIntervalSeconds: 0
+
 scheduling:
   # As in a pod's spec.
   nodeSelector: {}

@@ -1,5 +1,6 @@
 # Values that Flowplane sets for each cluster. A region may set these keys only to the values shown here.
 # Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
+archiveIntervalSeconds: null
 backupStore.basePath: ""
 cluster: {}
 clusterSecret.existingSecret: ""

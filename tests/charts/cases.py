@@ -73,6 +73,7 @@ MANAGED = minimal(
     release={"version": "1.2.1"},
     size={"memoryMiB": 1024, "diskMiB": 2048, "cpuMillis": 1000},
     backupStore=STORE,
+    archiveIntervalSeconds=60,
     scheduling={
         "nodeSelector": {"flowplane.dev/engines": "true"},
         "tolerations": [{"key": "flowplane.dev/engines", "operator": "Exists", "effect": "NoSchedule"}],

@@ -326,6 +326,12 @@ REFUSED: list[tuple[Values, str]] = [
     ({"image": {"repository": "camunda/zeebe"}}, "image.repository: camunda/zeebe is the former engine's image"),
     ({"image": {"repository": "mirror.example/camunda/zeebe"}}, "is the former engine's image"),
     ({"restoreFrom": "7", "dataEpoch": "1"}, "/restoreFrom"),
+    ({"archiveIntervalSeconds": -1}, "/archiveIntervalSeconds"),
+    ({"archiveIntervalSeconds": 60}, "archiveIntervalSeconds: needs a store"),
+    (
+        {"archiveIntervalSeconds": 60, "backupStore": STORE, "release": {"version": "1.1.0"}},
+        "release.version: 1.1.0 cannot archive its log",
+    ),
     ({"restoreFrom": "orders/7"}, "restoreFrom: raise dataEpoch"),
     ({"tls": {"key": ""}}, "tls: set existingSecret, or certificate and key."),
     ({"tokenKeys": {"jwks": ""}}, "tokenKeys: set jwks or existingConfigMap."),

@@ -16,6 +16,7 @@
 -}}
 {{- with .Values.restoreFrom }}{{ $_ := set $settings "RESTORE_FROM" . }}{{ end -}}
 {{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
+{{- with int .Values.archiveIntervalSeconds }}{{ $_ := set $settings "ARCHIVE_INTERVAL" . }}{{ end -}}
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- if include "engine-cluster.isReplicated" . -}}
 {{- $_ := set $settings "LOG_SERVERS" (include "engine-cluster.logAddresses" (dict "root" . "port" 4222)) -}}

@@ -30,6 +30,16 @@
 {{- fail "backupStore: set existingSecret, or accessKey and secretKey." -}}
 {{- end -}}
 {{- end -}}
+{{- if int .Values.archiveIntervalSeconds -}}
+{{- if not .Values.backupStore.enabled -}}
+{{- fail "archiveIntervalSeconds: needs a store for the archive. Set backupStore, or 0 for no archive." -}}
+{{- end -}}
+{{- range $name, $version := dict "release.version" .Values.release.version "image.tag" .Values.image.tag -}}
+{{- if regexMatch "^v?1\\.[01]\\.[0-9]" ($version | default "") -}}
+{{- fail (printf "%s: %s cannot archive its log, and would ignore archiveIntervalSeconds. Use 1.2.0 or later." $name $version) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- if and .Values.restoreFrom (eq .Values.dataEpoch "0") -}}
 {{- fail "restoreFrom: raise dataEpoch as well. Timeline 0 is the cluster's original data, so nothing would be restored." -}}
 {{- end -}}

@@ -36,7 +36,7 @@ from provisioning.backends.kubernetes.kinds import (
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster
+from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 HELM_SECONDS = 20.0
 # A region has a handful of sizes and releases, each with a few timelines. One cache entry takes about 20 kB.
@@ -131,6 +131,8 @@ class Charts:
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},
             "backupStore": self._store_values(),
+            # The chart refuses an archive without a store, and the engine must still start if the store was removed.
+            "archiveIntervalSeconds": ARCHIVE_INTERVAL_SECONDS if desired.archives_log and self._settings.store else 0,
             "managedBy": MANAGER,
         }
         # A region's values may spell out the chart's defaults for these, which must not replace the cluster's own.

@@ -9,7 +9,7 @@ from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
-from provisioning.spec import DesiredCluster
+from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 
 def build_environment(
@@ -37,6 +37,8 @@ def build_environment(
         values |= _replication_values(desired, cluster, node_id, ports)
     if settings.store is not None:
         values |= _store_values(desired, settings.store)
+        if desired.archives_log:
+            values["ARCHIVE_INTERVAL"] = ARCHIVE_INTERVAL_SECONDS
     return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}}
 
 

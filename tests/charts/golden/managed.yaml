@@ -363,6 +363,8 @@ spec:
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE
           value: gateway.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26500
+        - name: FLOWPLANE_ENGINE_ARCHIVE_INTERVAL
+          value: '60'
         - name: FLOWPLANE_ENGINE_AUDIENCE
           value: 0c0ffee0/1
         - name: FLOWPLANE_ENGINE_BACKUP_ADDRESSING

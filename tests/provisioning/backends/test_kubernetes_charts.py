@@ -100,6 +100,16 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
     assert sorted(map(canonical, substituted)) == sorted(map(canonical, plain))
 
 
+@pytest.mark.parametrize(
+    ("archives_log", "has_store", "seconds"), [(True, True, 60), (False, True, 0), (True, False, 0)]
+)
+def test_the_engine_archives_only_when_asked_and_with_a_store(archives_log, has_store, seconds) -> None:
+    store = BackupStore("http://store.example:9000", "local", "backups", "access", "secret") if has_store else None
+    region = KubernetesSettings("r", None, settings.CHART, Path("ca"), Path("key"), "helm", IMAGE, store=store)
+    values = Charts(region).values(RenderInput(replace(DESIRED, archives_log=archives_log)))
+    assert values["archiveIntervalSeconds"] == seconds
+
+
 def helm_template(helm: str, cluster_id: str, values: dict[str, Any]) -> list[Any]:
     command = [helm, "template", cluster_id, str(settings.CHART), "--namespace", f"fp-{cluster_id}", "--values", "-"]
     result = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=True)
