@@ -136,7 +136,7 @@ def _mail() -> Iterator[Metric]:
 
 def _backups() -> Iterator[Metric]:
     states = (BackupState.PENDING, BackupState.COMPLETED, BackupState.FAILED, BackupState.REMOVING)
-    age = ExpressionWrapper(Now() - Max("finished_at"), output_field=DurationField())
+    age = ExpressionWrapper(Now() - Max("finished_at", filter=Q(as_of=None)), output_field=DurationField())
     rows = (
         Backup.objects.filter(state__in=states).values("state").annotate(count=Count("pk"), age=age).order_by("state")
     )

@@ -98,6 +98,7 @@ class OperationKind(OpenEnum):
     UPGRADE = "upgrade"
     BACK_UP = "back_up"
     RESTORE_BACKUP = "restore_backup"
+    SET_ARCHIVE = "set_archive"
     START_NEW_ENGINE = "start_new_engine"
     STOP_FORMER = "stop_former"
     DELETE_FORMER = "delete_former"
@@ -159,6 +160,7 @@ class BackupReason(StrEnum):
     MANUAL = "asked_for"
     SCHEDULED = "scheduled"
     BEFORE_UPGRADE = "before_upgrade"
+    POINT_IN_TIME = "point_in_time"
 
 
 class BackupState(OpenEnum):
@@ -242,6 +244,7 @@ STEP_TITLES: dict[StepKind, str] = {
 # These stored values are part of the API, but people read other words for them.
 _LABELS: dict[str, str] = {
     OperationKind.UNDO_DELETION: "Undo deletion",
+    OperationKind.SET_ARCHIVE: "Set point-in-time recovery",
     OperationKind.STOP_FORMER: "Stop former engine",
     OperationKind.DELETE_FORMER: "Delete old data",
     OperationState.PENDING: "Queued",

@@ -67,6 +67,24 @@ class BackupNotUsable(Conflict):
     code = "backup_not_usable"
 
 
+class NoArchive(Conflict):
+    """The cluster has no log archive, so it has no point in time to restore."""
+
+    code = "no_archive"
+
+
+class InvalidTime(InvalidRequest):
+    """A time is malformed or has no zone. The `field` detail identifies it."""
+
+    code = "invalid_time"
+
+
+class TimeNotRestorable(Conflict):
+    """The log archive does not cover this time. The details are `reason`, `nearest_before` and `nearest_after`."""
+
+    code = "time_not_restorable"
+
+
 class NotForceable(Conflict):
     """The operation cannot be forced, or does not need to be forced yet."""
 

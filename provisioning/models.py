@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from enum import StrEnum
 from functools import cache
 from typing import Any, cast
@@ -45,6 +45,9 @@ BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
 
 # Just before a scheduled backup is complete, the one before it is a period old; after two periods, one was missed.
 MAX_BACKUP_PERIODS = 2
+
+# The numbers of pinned backups. Those of all other backups are Unix times, which are higher.
+PINNED_NUMBERS = range(10**8, 10**9)
 
 
 def _choices(enum: type[StrEnum]) -> list[tuple[str, str]]:
@@ -217,7 +220,7 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
 
     def backup_overdue(self) -> ClusterQuerySet:
         """Return running clusters that missed a scheduled backup. `newest_at` is their last backup or creation."""
-        completed = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+        completed = Backup.objects.taken().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
         newest_at = Coalesce(Subquery(completed.order_by("-number").values("finished_at")[:1]), F("created_at"))
         allowed = ExpressionWrapper(
             F("backup_every_hours") * timedelta(hours=MAX_BACKUP_PERIODS), output_field=models.DurationField()
@@ -363,6 +366,12 @@ class Cluster(OwnedByOrganization):
         default=0, db_default=0, help_text="0: manual only.", verbose_name="days between restore tests"
     )
     drill_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next restore test")
+    archive_days = models.PositiveSmallIntegerField(
+        default=0, db_default=0, help_text="0: no log archive.", verbose_name="days of point-in-time recovery"
+    )
+    # The cleanup deletes what has expired from the cluster's folder in the store, also after the cluster is gone.
+    cleanup_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next cleanup of the backup store")
+    cleanup_error = models.TextField(default="", db_default="", blank=True, verbose_name="last cleanup’s error")
 
     lifecycle = models.CharField(
         max_length=12, choices=_choices(Lifecycle), default=Lifecycle.RUNNING.value, verbose_name="desired state"
@@ -410,6 +419,7 @@ class Cluster(OwnedByOrganization):
             models.Index(_shard(), "due_at", condition=Q(due_at__isnull=False), name="cluster_lane"),
             models.Index(fields=["organization", "-claimed_at"], name="cluster_served"),
             models.Index(fields=["organization", "-created_at", "-id"], name="cluster_newest_first"),
+            models.Index(fields=["cleanup_due_at"], condition=Q(cleanup_due_at__isnull=False), name="cluster_cleanup"),
         ]
 
     def __str__(self) -> str:
@@ -493,11 +503,22 @@ class OperationStep(OwnedByOrganization):
         return label_of(self.kind)
 
 
+class BackupQuerySet(OrganizationQuerySet["Backup"]):
+    """Backup filters."""
+
+    def taken(self) -> BackupQuerySet:
+        """Exclude pinned backups. Their data is older than their rows, so none counts as the newest backup."""
+        return self.filter(as_of=None)
+
+
 class Backup(OwnedByOrganization):
     """A backup of one cluster: its request, its location and the result of its last restore test.
 
     It outlives its cluster. The engine identifies it by `number`. Numbers increase within a cluster and are never
     reused, not even to retry a failed backup.
+
+    A pinned backup is made from the log archive, and has the data of the time `as_of`. Its number is a random one of
+    `PINNED_NUMBERS`.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -512,11 +533,14 @@ class Backup(OwnedByOrganization):
     replication_factor = models.PositiveSmallIntegerField()
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     finished_at = models.DateTimeField(null=True, blank=True)
+    as_of = models.DateTimeField(null=True, blank=True, verbose_name="point in time")
     error_message = models.TextField(blank=True)
     # From the last restore test: when the copy was healthy, the recovery time and the data loss.
     verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
     recovery_seconds = models.FloatField(null=True, blank=True, verbose_name="recovery time in seconds")
     loss_seconds = models.FloatField(null=True, blank=True, verbose_name="data loss in seconds")
+
+    objects = BackupQuerySet.as_manager()  # type: ignore[misc] # django-stubs makes each manager its own class
 
     class Meta:
         constraints = [
@@ -529,6 +553,11 @@ class Backup(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"Backup {self.number} of cluster {self.cluster_id}"
+
+    @property
+    def taken_at(self) -> datetime:
+        """The time whose data it holds."""
+        return self.as_of or self.created_at
 
 
 # The tables that a claim returns, by their aliases in the statement.

@@ -75,6 +75,8 @@ class Situation:
     Attributes:
         is_available: the engine reported all its partitions healthy.
         is_temporary: the cluster is a restore test's copy.
+        is_archiving: its point-in-time recovery is on.
+        has_store: the installation has a backup store.
         operation: the kind of the open operation, if any.
         former_engine: None if the cluster has always run on Flowplane's own engine.
     """
@@ -88,6 +90,8 @@ class Situation:
     is_available: bool = False
     is_protected: bool = False
     is_temporary: bool = False
+    is_archiving: bool = False
+    has_store: bool = True
     operation: OperationKind | None = None
     former_engine: FormerEngineStatus | None = None
 

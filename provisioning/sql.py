@@ -162,7 +162,7 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
             AND following.upgrades_from @> ARRAY[cluster.release_id]
     ),
     (SELECT created_at FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
-     AND {is_own_backup} = {is_managed} ORDER BY number DESC LIMIT 1),
+     AND as_of IS NULL AND {is_own_backup} = {is_managed} ORDER BY number DESC LIMIT 1),
     CASE WHEN cluster.former_engine_state = '' AND {is_managed} THEN 0 ELSE (
         SELECT count(*) FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
             AND NOT {is_own_backup}

@@ -12,7 +12,17 @@ from tenants.admin.base import OperatorAdmin
 class BackupAdmin(OperatorAdmin):
     """Backup metadata. The data itself is in the backup store."""
 
-    list_display = ("number", "cluster", "organization", "state", "reason", "release", "created_at", "verified_at")
+    list_display = (
+        "number",
+        "cluster",
+        "organization",
+        "state",
+        "reason",
+        "release",
+        "created_at",
+        "as_of",
+        "verified_at",
+    )
     list_filter = ("state", "reason", ("verified_at", admin.EmptyFieldListFilter), "cluster__region", "release")
     search_fields = ("id", "number", "cluster__name", "cluster__id", "organization__name")
     list_select_related = ("cluster", "organization", "release")

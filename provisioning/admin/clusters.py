@@ -100,6 +100,23 @@ class DeletedFilter(admin.SimpleListFilter):
         return queryset.exclude(deleted_at=None) if self.value() else queryset.filter(deleted_at=None)
 
 
+class ArchiveFilter(admin.SimpleListFilter):
+    """Filters clusters by whether they archive their log."""
+
+    title = "point-in-time recovery"
+    parameter_name = "archive"
+
+    def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
+        """Return the two choices."""
+        return [("on", "On"), ("off", "Off")]
+
+    def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
+        """Return the clusters that have it on, or those that have it off."""
+        if not self.value():
+            return queryset
+        return queryset.exclude(archive_days=0) if self.value() == "on" else queryset.filter(archive_days=0)
+
+
 class PauseFilter(admin.SimpleListFilter):
     """Filters clusters by the reason they are paused."""
 
@@ -131,6 +148,7 @@ class ClusterAdmin(OperatorAdmin):
         StalledFilter,
         PauseFilter,
         "is_rolling_out",
+        ArchiveFilter,
         "former_engine_runs",
         ("drill_of", admin.EmptyFieldListFilter),
         "region",
@@ -182,6 +200,9 @@ class ClusterAdmin(OperatorAdmin):
                     "backup_due_at",
                     "drill_every_days",
                     "drill_due_at",
+                    "archive_days",
+                    "cleanup_due_at",
+                    "cleanup_error",
                 )
             },
         ),

@@ -16,6 +16,15 @@ from provisioning.policy.actions import (
     rolls_back,
     waiting_reason,
 )
+from provisioning.policy.archives import (
+    DEFAULT_ARCHIVE_DAYS,
+    MAX_ARCHIVE_DAYS,
+    TimeProblem,
+    archive_refusal,
+    archiving_refusal,
+    format_instant,
+    time_refusal,
+)
 from provisioning.policy.backups import BackupUse, backup_refusal, is_backup_use_relevant, permission_for_backup
 from provisioning.policy.changes import (
     Change,
@@ -34,18 +43,24 @@ from provisioning.policy.operations import (
 )
 
 __all__ = [
+    "DEFAULT_ARCHIVE_DAYS",
+    "MAX_ARCHIVE_DAYS",
     "PAUSED_SECONDS",
     "ROLLOUT_KINDS",
     "BackupUse",
     "Change",
     "Control",
     "Reconciliation",
+    "TimeProblem",
     "action_refusal",
+    "archive_refusal",
+    "archiving_refusal",
     "backup_refusal",
     "can_undo",
     "change_refusal",
     "control_refusal",
     "enforce",
+    "format_instant",
     "is_backup_use_relevant",
     "is_change_relevant",
     "is_control_relevant",
@@ -56,6 +71,7 @@ __all__ = [
     "permission_for_control",
     "rolls_back",
     "second_backup_refusal",
+    "time_refusal",
     "waiting_reason",
 ]
 

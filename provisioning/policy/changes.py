@@ -18,13 +18,17 @@ from provisioning.errors import (
     TemporaryCluster,
     Unmanaged,
 )
+from provisioning.policy.archives import archiving_refusal
 from provisioning.situation import Deletion, Situation
 from provisioning.spec import Lifecycle
 from tenants.roles import Permission
 
 
 class Change(StrEnum):
-    """What a user can request for an existing cluster. `UPDATE` covers name, stage and protection."""
+    """What a user can request for an existing cluster.
+
+    `UPDATE` covers name, stage and protection. `SET_ARCHIVE` turns point-in-time recovery on or off.
+    """
 
     UPDATE = auto()
     SCHEDULE = auto()
@@ -36,6 +40,7 @@ class Change(StrEnum):
     UPGRADE = auto()
     BACK_UP = auto()
     RESTORE_BACKUP = auto()
+    SET_ARCHIVE = auto()
     ROLL_BACK = auto()
     DELETE = auto()
     UNDO_DELETION = auto()
@@ -169,6 +174,12 @@ def _idle(situation: Situation) -> OperationInProgress | None:
     )
 
 
+def _able_to_archive(situation: Situation) -> ControlPlaneError | None:
+    if situation.is_archiving:
+        return None
+    return archiving_refusal(situation.release, has_store=situation.has_store, advice="Upgrade the cluster first.")
+
+
 def _unprotected(situation: Situation) -> DeletionProtected | None:
     if situation.is_protected:
         return DeletionProtected("This cluster is protected against deletion. Turn off the protection first.")
@@ -234,6 +245,7 @@ _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]
     Change.UPGRADE: (_no_rollout, _healthy("upgraded")),
     Change.BACK_UP: (_no_rollout, _healthy("backed up"), _idle),
     Change.RESTORE_BACKUP: (_no_rollout_unless_failed,),
+    Change.SET_ARCHIVE: (_able_to_archive, _former_engine_not_stopping, _no_rollout),
     Change.DELETE: (_unprotected,),
     Change.UNDO_DELETION: (_undoable,),
     Change.START_NEW_ENGINE: (_has_former_engine, _movable),

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from datetime import datetime
 
+from django.conf import settings
 from django.db.models import Count, OuterRef, Q, Subquery
 
 from provisioning import conditions, policy
@@ -63,6 +64,8 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         is_available=is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
         is_protected=row.is_protected,
         is_temporary=row.drill_of_id is not None,
+        is_archiving=row.archive_days > 0,
+        has_store=bool(settings.BACKUP_STORE),
         operation=OperationKind(operation_kind) if operation_kind else None,
         former_engine=former if has_former_engine else None,
     )

@@ -83,7 +83,7 @@ def record_success(row: Cluster, now: datetime) -> None:
     backups.record_drill(
         backup.pk,
         recovery_seconds=(now - row.created_at).total_seconds(),
-        loss_seconds=(row.created_at - backup.created_at).total_seconds(),
+        loss_seconds=(row.created_at - backup.taken_at).total_seconds(),
     )
     delete_copy(row)
 

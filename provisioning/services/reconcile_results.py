@@ -180,7 +180,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         # The observed state matches the desired state, so unpausing is safe.
         fields["pause_reason"] = PauseReason.NONE.value
     if result.finishes_deletion:
-        fields |= {"deleted_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
+        fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
 
 

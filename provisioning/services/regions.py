@@ -171,7 +171,8 @@ def _lock_region(slug: str) -> Region:
 
 def list_relocations(region: Region, limit: int) -> list[Relocation]:
     """Return a region's clusters, oldest first, each with instructions for moving it. Two queries. For operators."""
-    newest = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED).order_by("-number")
+    completed = Backup.objects.taken().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+    newest = completed.order_by("-number")
     rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "size")
     rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
     others = [other.capacity for other in read.regions() if other.pk != region.pk]

@@ -119,6 +119,7 @@ def soft_delete_cluster(row: Cluster) -> None:
     tenancy.close_audience(row.audience_id)
     Cluster.objects.filter(pk=row.pk).update(
         deleted_at=Now(),
+        cleanup_due_at=Now(),
         due_at=None,
         lease_expires_at=None,
         fencing_token=F("fencing_token") + 1,

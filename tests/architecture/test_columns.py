@@ -81,6 +81,7 @@ REASONS = {
     "provisioning.Cluster.name": "typed by a member when naming the cluster",
     "provisioning.Cluster.stage": "one of the stages",
     "provisioning.Cluster.lifecycle": "one of the desired states",
+    "provisioning.Cluster.cleanup_error": "Flowplane's own message on why the last cleanup of the store failed",
     "provisioning.Cluster.conditions": "derived from process and partition health, with Flowplane's own messages",
     "provisioning.Cluster.endpoint_grpc": "address that we gave to the engine",
     "provisioning.Cluster.endpoint_rest": "address that we gave to the engine",

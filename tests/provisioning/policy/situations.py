@@ -42,6 +42,9 @@ SITUATIONS = {
         former_engine=FormerEngineStatus(FormerState.STOPPING, is_running=True, has_data=True),
     ),
     "moved": healthy(former_engine=STOPPED),
+    "cannot archive": healthy(release="1.1.0"),
+    "no store": healthy(has_store=False),
+    "store removed": healthy(has_store=False, is_archiving=True),
 }
 
 
