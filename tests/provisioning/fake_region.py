@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from typing import Any
 from uuid import UUID
 
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.archive import Archive
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.former import FormerEngine
 from provisioning.errors import Fenced
@@ -24,6 +26,7 @@ from provisioning.spec import (
     ReleaseState,
     TaskState,
 )
+from tests.provisioning.fake_bucket import FakeBucket, write_point
 
 
 @dataclass
@@ -71,6 +74,7 @@ class FakeRegion:
         damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
         failing: the tasks that fail: "backup", "restore".
         age_seconds: the age of every observation.
+        store: the backup store. The verb for its faults is "store".
     """
 
     clusters: dict[UUID, FakeCluster] = field(default_factory=dict)
@@ -91,6 +95,7 @@ class FakeRegion:
     dropped: list[BackupRef] = field(default_factory=list)
     orphans: list[FoundCluster] = field(default_factory=list)
     former_engines: dict[UUID, FormerEngine] = field(default_factory=dict)
+    store: FakeBucket = field(default_factory=FakeBucket)
 
     @property
     def former(self) -> FakeFormerEngines:
@@ -250,7 +255,19 @@ class FakeRegion:
     def delete_backup(self, backup: BackupRef) -> bool:
         self._enter("delete_backup", 0)
         self.dropped.append(backup)
+        self.store.delete(list(self.store.versions(f"{backup.cluster_id}/1/{backup.number}/")))
         return True
+
+    def archive(self, cluster_id: UUID) -> Archive:
+        return Archive(self.bucket(), cluster_id)
+
+    def bucket(self) -> FakeBucket:
+        self._raise("store", self.faults)
+        return self.store
+
+    def add_point(self, cluster_id: UUID, taken_at: datetime, **content: Any) -> str:
+        """Write a restore point as an engine would, and return its key. See `write_point` for the content."""
+        return write_point(self.store, cluster_id, taken_at, **content)
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         self._enter("publish_keys", 0)

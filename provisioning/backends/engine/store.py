@@ -1,24 +1,30 @@
-"""List and delete backups in the backup store. Engines write their backups to it directly.
+"""The S3 client for the backup store. Engines write to the store directly; `manifests` describes what they write.
 
-Each partition's part of a backup is stored under `<cluster id>/<partition>/<number>/`.
+In a bucket with versioning, an ordinary deletion only hides an object. This client deletes every version instead.
 """
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import re
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from enum import Enum
 from functools import cached_property
 from itertools import chain, islice
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 from uuid import UUID
+from xml.etree.ElementTree import ParseError
 
 import urllib3
 from urllib3.exceptions import HTTPError, SSLError
 
-from common.errors import Temporary
+from common.errors import ControlPlaneError, Permanent, Temporary
+from provisioning.backends.engine.bucket import MAX_REMOVALS, Version
 from provisioning.backends.engine.names import parse_id
 from provisioning.spec import BackupRef
 
@@ -29,13 +35,34 @@ if TYPE_CHECKING:
     from minio.datatypes import Object
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
-# A request to a hanging store must not outlast the 20 s reconcile lease.
+# A request to a hanging store must not outlast the 20 s reconcile lease, or hold up a web request.
 RECONCILE_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
-# Keeps each backend call short.
-MAX_REMOVALS = 500
 # For servers that do not use the S3 error format.
 STATUS_PATTERN = re.compile(r"Response code: (\d+)")
 NOT_FOUND_CODES = frozenset({"NoSuchBucket", "NoSuchKey"})
+BUSY_CODES = frozenset({"InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout"})
+# How a store without versioning answers a question about it.
+UNSUPPORTED_STATUSES = ("405", "501")
+# Stores use the same code for Object Lock as for a missing right. Some name the lock in the message.
+LOCK_PATTERN = re.compile(r"object.?lock|worm|retention|legal.?hold", re.IGNORECASE)
+
+LOCKED = (
+    "Object Lock in the backup store holds objects that are to be deleted{}. Flowplane keeps trying, and deletes them "
+    "once the lock has ended."
+)
+MISSING_RIGHT = (
+    "The backup store refused to delete {}. An operator must give its key the right {}. Flowplane keeps trying."
+)
+MAY_NOT_LIST_VERSIONS = (
+    "The backup store's bucket keeps versions, and its key may not list them, so nothing can be deleted for good. An "
+    "operator must give the key the rights s3:ListBucketVersions and s3:DeleteObjectVersion. Flowplane keeps trying."
+)
+
+
+class _Versioning(Enum):
+    ON = "versions are listed and deleted"
+    OFF = "the bucket has no versions"
+    UNKNOWN = "the key may neither ask nor list versions"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +87,7 @@ class BackupStore:
 
 
 class StoreClient:
-    """A client for one S3 bucket. Every method raises `Temporary` if the store fails."""
+    """The `Bucket` of an S3 store. Every method raises `Temporary` if the store fails."""
 
     def __init__(self, settings: BackupStore, timeout: urllib3.Timeout = TIMEOUT) -> None:
         self._settings = settings
@@ -73,25 +100,146 @@ class StoreClient:
                 self._client.make_bucket(self._settings.bucket, location=self._settings.region)
 
     def cluster_ids(self) -> set[UUID]:
-        """Return the ids of the clusters that have backups. Takes one request per thousand clusters."""
-        with _translate_errors():
-            names = (entry.object_name or "" for entry in self._list("", recursive=False))
-            return {cluster_id for name in names if (cluster_id := parse_id(name.rstrip("/"))) is not None}
+        """Return the ids of the clusters that have anything in the store. Takes one request per thousand clusters."""
+        return {cluster_id for name in self.folders("", with_versions=True) if (cluster_id := parse_id(name))}
 
     def remove(self, backup: BackupRef) -> bool:
-        """Delete up to `MAX_REMOVALS` objects of a backup. Return True if none is left."""
-        from minio.deleteobjects import DeleteObject
+        """Delete up to `MAX_REMOVALS` objects in a backup's folders. Return True if none is left.
+
+        The segments that it refers to may be shared, so they are left to the cleanup.
+        """
+        # The number follows the partition in the key. The trailing slash keeps backup 12 from matching backup 123.
+        partitions = filter(str.isdecimal, self.folders(f"{backup.cluster_id}/", with_versions=True))
+        folders = (f"{backup.cluster_id}/{partition}/{backup.number}/" for partition in partitions)
+        versions = list(islice(chain.from_iterable(map(self.versions, folders)), MAX_REMOVALS + 1))
+        self.delete(versions[:MAX_REMOVALS])
+        return len(versions) <= MAX_REMOVALS
+
+    def keys(self, prefix: str) -> Iterator[str]:
+        """See `Bucket`."""
+        return (entry.object_name or "" for entry in self._list(prefix, recursive=True, with_versions=False))
+
+    def versions(self, prefix: str) -> Iterator[Version]:
+        """See `Bucket`."""
+        for entry in self._list(prefix, recursive=True, with_versions=self._lists_versions):
+            version_id = (entry.version_id or "null") if self._lists_versions else None
+            yield Version(entry.object_name or "", version_id, entry.is_delete_marker)
+
+    def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
+        """See `Bucket`."""
+        entries = self._list(prefix, recursive=False, with_versions=with_versions and self._lists_versions)
+        names = {(entry.object_name or "").removeprefix(prefix) for entry in entries}
+        return sorted(name.removesuffix("/") for name in names if name.endswith("/"))
+
+    def read(self, key: str, *, max_bytes: int) -> bytes | None:
+        """See `Bucket`."""
+        from minio.error import S3Error
 
         with _translate_errors():
-            objects = list(islice(self._objects(backup), MAX_REMOVALS + 1))
-            batch = [DeleteObject(entry.object_name or "") for entry in objects[:MAX_REMOVALS]]
-            errors = list(self._client.remove_objects(self._settings.bucket, batch)) if batch else []
-        if errors:
-            raise Temporary(
-                "The backup store refused to delete a backup. Check that its key may delete objects.",
-                internal=str(errors[0]),
-            )
-        return len(objects) <= MAX_REMOVALS
+            try:
+                response = self._client.get_object(self._settings.bucket, key)
+            except S3Error as error:
+                if error.code == "NoSuchKey":
+                    return None
+                raise
+            try:
+                content = response.read(max_bytes)
+                # A broken connection must not look like a damaged object. Reading on reveals it.
+                return content if len(content) == max_bytes else content + response.read(1)
+            finally:
+                response.close()
+                response.release_conn()
+
+    def write(self, key: str, content: bytes) -> None:
+        """See `Bucket`."""
+        # A bucket with Object Lock requires the sum.
+        digest = base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()
+        with _translate_errors():
+            self._client._put_object(self._settings.bucket, key, content, {"Content-MD5": digest})
+
+    def delete(self, versions: Sequence[Version]) -> None:
+        """See `Bucket`. Delete markers go last: without its marker, a version that stays would be readable again."""
+        if versions and self._versioning is _Versioning.UNKNOWN:
+            self._require_unversioned(versions[-1].key)
+        self._delete([version for version in versions if not version.is_delete_marker])
+        self._delete([version for version in versions if version.is_delete_marker])
+
+    def _delete(self, versions: Sequence[Version]) -> None:
+        from minio.deleteobjects import DeleteObject
+        from minio.error import S3Error
+
+        batch = [DeleteObject(version.key, version.version_id) for version in versions]
+        with _translate_errors():
+            try:
+                errors = [
+                    (e.code, e.message, e.name) for e in self._client.remove_objects(self._settings.bucket, batch)
+                ]
+            except S3Error as error:
+                # Some stores refuse the whole request instead of single objects.
+                if error.code != "AccessDenied" and not LOCK_PATTERN.search(f"{error.code} {error.message}"):
+                    raise
+                errors = [(error.code or "", error.message, None)]
+        for code, message, key in errors:
+            if code != "NoSuchKey":
+                refused = next((version for version in versions if version.key == key), versions[0])
+                raise self._explain_refusal(refused, code, message or "")
+
+    def _explain_refusal(self, version: Version, code: str, message: str) -> ControlPlaneError:
+        internal = f"{version.key}: {code}: {message}"[:500]
+        if code in BUSY_CODES:
+            return Temporary("The backup store is overloaded or failing. Flowplane will retry.", internal=internal)
+        if version.version_id is None:
+            return Permanent(MISSING_RIGHT.format("objects", "s3:DeleteObject"), internal=internal)
+        if (lock := self._describe_lock(version)) or LOCK_PATTERN.search(f"{code} {message}"):
+            return Permanent(LOCKED.format(lock), internal=internal)
+        return Permanent(MISSING_RIGHT.format("versions of objects", "s3:DeleteObjectVersion"), internal=internal)
+
+    def _describe_lock(self, version: Version) -> str:
+        """Return how long Object Lock holds a version, or "" if it does not or the key may not know."""
+        with suppress(Temporary), _translate_errors():
+            found = self._client.stat_object(self._settings.bucket, version.key, version_id=version.version_id)
+            headers = found.metadata or {}
+            if headers.get("x-amz-object-lock-legal-hold") == "ON":
+                return " under a legal hold"
+            until = datetime.fromisoformat(headers.get("x-amz-object-lock-retain-until-date", ""))
+            if until > datetime.now(UTC):
+                return f", one of them until {until.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
+        return ""
+
+    def _require_unversioned(self, key: str) -> None:
+        """Refuse to delete an object that has a version: that would hide it from this key, and keep its data."""
+        with _translate_errors():
+            version_id = self._client.stat_object(self._settings.bucket, key).version_id
+        if version_id not in (None, "", "null"):
+            raise Permanent(MAY_NOT_LIST_VERSIONS)
+
+    @property
+    def _lists_versions(self) -> bool:
+        return self._versioning is _Versioning.ON
+
+    @cached_property
+    def _versioning(self) -> _Versioning:
+        """Whether the bucket has versions. Versioning can be turned on at any time, so a client serves one task."""
+        with _translate_errors():
+            try:
+                # A suspended bucket still has its old versions.
+                status = self._client.get_bucket_versioning(self._settings.bucket).status
+                return _Versioning.ON if status in ("Enabled", "Suspended") else _Versioning.OFF
+            except Exception as error:
+                if _status_of(error) in UNSUPPORTED_STATUSES:
+                    return _Versioning.OFF
+                if not _is_denied(error):
+                    raise
+            # Listing versions also works without versioning, so the right to do that is enough.
+            try:
+                next(self._client.list_objects(self._settings.bucket, prefix="none/", include_version=True), None)
+            except Exception as error:
+                if _status_of(error) in UNSUPPORTED_STATUSES:
+                    return _Versioning.OFF
+                if not _is_denied(error):
+                    raise
+                return _Versioning.UNKNOWN
+            return _Versioning.ON
 
     @cached_property
     def _client(self) -> Minio:
@@ -110,18 +258,16 @@ class StoreClient:
             client.enable_virtual_style_endpoint()  # type: ignore[no-untyped-call]
         return client
 
-    def _objects(self, backup: BackupRef) -> Iterator[Object]:
-        """Yield a backup's objects. Each partition is listed separately, because the number follows it in the key.
-
-        The trailing slash keeps backup 12 from matching backup 123.
-        """
-        partitions = (entry.object_name or "" for entry in self._list(f"{backup.cluster_id}/", recursive=False))
-        folders = (f"{name}{backup.number}/" for name in partitions if name.endswith("/"))
-        return chain.from_iterable(self._list(folder, recursive=True) for folder in folders)
-
-    def _list(self, prefix: str, *, recursive: bool) -> Iterable[Object]:
-        objects: Iterable[Object] = self._client.list_objects(self._settings.bucket, prefix=prefix, recursive=recursive)
-        return objects
+    def _list(self, prefix: str, *, recursive: bool, with_versions: bool) -> Iterator[Object]:
+        with _translate_errors():
+            try:
+                yield from self._client.list_objects(
+                    self._settings.bucket, prefix=prefix, recursive=recursive, include_version=with_versions
+                )
+            except Exception as error:
+                if with_versions and _is_denied(error):
+                    raise Permanent(MAY_NOT_LIST_VERSIONS, internal=repr(error)[:500]) from error
+                raise
 
 
 @contextmanager
@@ -130,23 +276,34 @@ def _translate_errors() -> Iterator[None]:
 
     try:
         yield
-    except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError) as error:
+    except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError, ParseError) as error:
         raise Temporary(_explain(error), internal=repr(error)[:500]) from error
 
 
-def _explain(error: Exception) -> str:
+def _is_denied(error: Exception) -> bool:
+    """Return whether a valid key lacks a right. A wrong key or signature has another code."""
+    return getattr(error, "code", "") == "AccessDenied"
+
+
+def _status_of(error: Exception) -> str:
     from minio.error import S3Error, ServerError
+
+    if isinstance(error, S3Error):
+        return str(error.response.status)
+    if isinstance(error, ServerError):
+        return str(error.status_code)
+    return match[1] if (match := STATUS_PATTERN.search(str(error))) else ""
+
+
+def _explain(error: Exception) -> str:
+    from minio.error import S3Error
 
     if isinstance(error, SSLError):
         return (
             "TLS with the backup store failed. Check FLOWPLANE_BACKUP_S3_ENDPOINT, and that SSL_CERT_FILE or the "
             "system trusts the store's certificate authority."
         )
-    status = match[1] if (match := STATUS_PATTERN.search(str(error))) else ""
-    if isinstance(error, S3Error):
-        status = str(error.response.status)
-    if isinstance(error, ServerError):
-        status = str(error.status_code)
+    status = _status_of(error)
     if status.startswith("5") or status in ("408", "429"):
         return f"The backup store is overloaded or failing (HTTP {status}). Flowplane will retry."
     if status == "404" or (isinstance(error, S3Error) and error.code in NOT_FOUND_CODES):

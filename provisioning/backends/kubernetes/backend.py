@@ -12,8 +12,10 @@ from uuid import UUID
 from common.errors import Permanent, Temporary
 from provisioning import layouts
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.archive import Archive
+from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.node import Node, explain_failed_restore
-from provisioning.backends.engine.store import StoreClient
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
@@ -266,7 +268,15 @@ class KubernetesBackend:
             Permanent: the region has no store.
             Temporary: the store is not responding or refused the request.
         """
-        return self._require_store().remove(backup)
+        return StoreClient(self._require_store()).remove(backup)
+
+    def archive(self, cluster_id: UUID) -> Archive:
+        """See `ClusterBackend`."""
+        return Archive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
+
+    def bucket(self) -> Bucket:
+        """See `ClusterBackend`."""
+        return StoreClient(self._require_store())
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """See `ClusterBackend`. Takes one request if the keys are unchanged."""
@@ -361,13 +371,13 @@ class KubernetesBackend:
         _require_not_terminating(fenced)
         return fenced
 
-    def _require_store(self) -> StoreClient:
+    def _require_store(self) -> BackupStore:
         if self._settings.store is None:
             raise Permanent(
                 "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
                 "suspend and resume the cluster."
             )
-        return StoreClient(self._settings.store)
+        return self._settings.store
 
 
 def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:

@@ -10,6 +10,8 @@ from uuid import UUID
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.archive import Archive
+from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
@@ -191,6 +193,14 @@ class LocalBackend:
             Temporary: the store does not respond or denies access.
         """
         return StoreClient(self._require_store()).remove(backup)
+
+    def archive(self, cluster_id: UUID) -> Archive:
+        """See `ClusterBackend`."""
+        return Archive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
+
+    def bucket(self) -> Bucket:
+        """See `ClusterBackend`."""
+        return StoreClient(self._require_store())
 
     @translate_os_errors()
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:

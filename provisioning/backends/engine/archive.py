@@ -1,0 +1,173 @@
+"""Read a cluster's archive: which times can be restored, and what was running then. Pin a time as a backup.
+
+Restore points are in one folder per day. A lookup lists the folders and at most a few days, so its cost does not
+depend on the length of the archive.
+"""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from functools import cached_property
+from uuid import UUID
+
+from common.errors import Temporary
+from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.manifests import (
+    DAY,
+    EPOCH,
+    MAX_MANIFEST_BYTES,
+    MILLISECOND,
+    Counts,
+    DamagedManifest,
+    Manifest,
+    Point,
+    damaged,
+    parse_manifest,
+    parse_point,
+)
+
+__all__ = ["Archive", "ArchiveRange", "Counts", "DamagedManifest", "NearestTimes", "RestorePoint"]
+
+# Web requests read archives. A hanging store must leave most of a process's few threads to other requests.
+MAX_READERS = 2
+READER_WAIT_SECONDS = 1.0
+_readers = threading.BoundedSemaphore(MAX_READERS)
+
+
+@contextmanager
+def _limit_readers() -> Iterator[None]:
+    if not _readers.acquire(timeout=READER_WAIT_SECONDS):
+        raise Temporary("The backup store is responding slowly. Clusters are not affected. Try again in a moment.")
+    try:
+        yield
+    finally:
+        _readers.release()
+
+
+@dataclass(frozen=True, slots=True)
+class ArchiveRange:
+    """The first and last time that can be restored. There may be gaps in between."""
+
+    earliest: datetime
+    latest: datetime
+
+
+@dataclass(frozen=True, slots=True)
+class RestorePoint:
+    """A time that can be restored, with the layout that this needs. `counts` is None if the engine recorded none."""
+
+    at: datetime
+    release: str
+    partitions: int
+    counts: Counts | None = field(repr=False)
+    source: Point = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class NearestTimes:
+    """The times that can be restored on each side of one that cannot. None means that there is none on that side."""
+
+    before: datetime | None
+    after: datetime | None
+
+
+class Archive:
+    """One cluster's archive. `not_before` is the start of its retention; earlier times are never offered.
+
+    The methods raise `Temporary` if the store fails, and `DamagedManifest` if the point that they need is damaged.
+    """
+
+    def __init__(self, bucket: Bucket, cluster_id: UUID) -> None:
+        self._bucket, self._cluster_id = bucket, cluster_id
+
+    @_limit_readers()
+    def range(self, *, not_before: datetime) -> ArchiveRange | None:
+        """Return the range of times that can be restored, or None if there is none. At most about eight requests."""
+        points = _Points(self._bucket, self._cluster_id)
+        first, last = points.first_from(not_before), points.last_before(None)
+        if first is None or last is None:
+            return None
+        try:
+            since = self._read(first)[1].since
+        except (DamagedManifest, _PointGone):
+            # One point must not hide the whole archive. Asking for its time gives the error.
+            since = min(first.taken_at + MILLISECOND, last.taken_at)
+        return ArchiveRange(max(since, not_before), last.taken_at)
+
+    @_limit_readers()
+    def find(self, at: datetime, *, not_before: datetime) -> RestorePoint | NearestTimes:
+        """Return the restore point for a time, or else the nearest times that have one. About as many requests."""
+        points = _Points(self._bucket, self._cluster_id)
+        after = None
+        if point := points.first_from(_whole_milliseconds(max(at, not_before))):
+            manifest = self._read(point)[1]
+            after = max(manifest.since, not_before)
+            if after <= at:
+                counted = [counts for counts in manifest.counts if counts.at <= at] or manifest.counts[:1]
+                counts = counted[-1] if counted else None
+                return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
+        previous = points.last_before(at) if at > not_before else None
+        return NearestTimes(previous.taken_at if previous and previous.taken_at >= not_before else None, after)
+
+    @_limit_readers()
+    def pin(self, point: RestorePoint, number: int) -> None:
+        """Store a time as the backup with this new number. The cleanup then keeps its segments. Two requests."""
+        document = json.loads(self._read(point.source)[0]) | {"until": (point.at - EPOCH) // MILLISECOND}
+        content = json.dumps(document, separators=(",", ":")).encode()
+        self._bucket.write(f"{self._cluster_id}/1/{number}/manifest.json", content)
+
+    def _read(self, point: Point) -> tuple[bytes, Manifest]:
+        name = f"the restore point of {point.taken_at:%Y-%m-%d %H:%M:%S} UTC"
+        content = self._bucket.read(point.key, max_bytes=MAX_MANIFEST_BYTES + 1)
+        if content is None:
+            raise _PointGone(f"The backup store no longer has {name}. Try again.")
+        manifest = parse_manifest(content, of=name)
+        if manifest is None or (manifest.taken_at, manifest.chain) != (point.taken_at, point.chain):
+            raise damaged(name, "it does not match its name")
+        if manifest.since > manifest.taken_at:
+            raise damaged(name, "it begins after it ends")
+        return content, manifest
+
+
+class _PointGone(Temporary):
+    """A point was deleted after it was listed."""
+
+
+class _Points:
+    """A cluster's restore points, listed day by day and each day once. Days are sorted here: not every store does."""
+
+    def __init__(self, bucket: Bucket, cluster_id: UUID) -> None:
+        self._bucket, self._prefix = bucket, f"{cluster_id}/points/"
+        self._listed: dict[str, list[Point]] = {}
+
+    def first_from(self, at: datetime) -> Point | None:
+        days = (day for day in self._days if day >= day_of(at))
+        return next((point for day in days for point in self._of_day(day) if point.taken_at >= at), None)
+
+    def last_before(self, at: datetime | None) -> Point | None:
+        days = (day for day in reversed(self._days) if at is None or day <= day_of(at))
+        points = (point for day in days for point in reversed(self._of_day(day)))
+        return next((point for point in points if at is None or point.taken_at < at), None)
+
+    @cached_property
+    def _days(self) -> list[str]:
+        return [name for name in self._bucket.folders(self._prefix) if DAY.fullmatch(name)]
+
+    def _of_day(self, day: str) -> list[Point]:
+        if day not in self._listed:
+            self._listed[day] = sorted(filter(None, map(parse_point, self._bucket.keys(f"{self._prefix}{day}/"))))
+        return self._listed[day]
+
+
+def day_of(at: datetime) -> str:
+    """Return the name of the folder for the restore points of a time."""
+    return at.astimezone(UTC).date().isoformat()
+
+
+def _whole_milliseconds(at: datetime) -> datetime:
+    return at.replace(microsecond=at.microsecond // 1000 * 1000)

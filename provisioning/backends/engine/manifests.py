@@ -1,0 +1,195 @@
+"""The names of a cluster's objects in the backup store, and the manifests of backups and restore points.
+
+    CLUSTER/1/NUMBER/manifest.json                  a backup; earlier releases keep their files beside it
+    CLUSTER/points/2026-12-26/140300.000_CHAIN.json a restore point, with the same content
+    CLUSTER/archive/CHAIN/NNNNNN-SUM-SUM.tar.gz     a segment; it holds workflow data, and is never read here
+
+An engine writes the manifests, and an engine runs its customer's models. So only numbers, and names of a fixed form,
+leave this module. That includes error messages and their causes.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from common.errors import Permanent
+
+MAX_MANIFEST_BYTES = 2**20
+ARCHIVE_FORMAT = 3
+SELF_CONTAINED_FORMATS = (1, 2)
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+MILLISECOND = timedelta(milliseconds=1)
+# In the year 8307 as a time, and exact in every JSON parser as a count.
+MAX_NUMBER = 2 * 10**14
+
+_CHAIN = r"[0-9]{8}T[0-9]{6}Z-[0-9a-f]{8}"
+CHAIN = re.compile(_CHAIN)
+DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+POINT_KEY = re.compile(rf"[^/]+/points/({DAY.pattern})/([0-9]{{6}}\.[0-9]{{3}})_({_CHAIN})\.json")
+SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN})/([0-9]{{6}})-[0-9a-f]{{16}}-[0-9a-f]{{16}}\.tar\.gz")
+BACKUP_KEY = re.compile(r"[^/]+/[0-9]{1,5}/([0-9]{1,18})/.+")
+RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}")
+COUNTED = ("instances", "jobs", "timers", "subscriptions", "incidents", "processes")
+
+
+class DamagedManifest(Permanent):
+    """A manifest is not what an engine of a known release writes."""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Point:
+    """What the key of a restore point says. Points sort by time."""
+
+    taken_at: datetime
+    chain: str
+    key: str
+
+
+@dataclass(frozen=True, slots=True)
+class Counts:
+    """What a cluster was running at a time.
+
+    Attributes:
+        instances: running process instances.
+        jobs: open jobs.
+        subscriptions: waits for messages.
+        incidents: open incidents.
+        processes: deployed process versions.
+    """
+
+    at: datetime
+    instances: int
+    jobs: int
+    timers: int
+    subscriptions: int
+    incidents: int
+    processes: int
+
+
+@dataclass(frozen=True, slots=True)
+class Manifest:
+    """A manifest that refers to a chain. It needs the segments numbered below `segments`, which begin at `since`."""
+
+    release: str
+    partitions: int
+    taken_at: datetime
+    chain: str
+    since: datetime
+    segments: int
+    counts: tuple[Counts, ...]
+
+
+def parse_point(key: str) -> Point | None:
+    """Return the restore point with this key, or None if the key is not that of a point."""
+    match = POINT_KEY.fullmatch(key)
+    taken_at = _parse_time(f"{match[1]}T{match[2]}Z") if match else None
+    return Point(taken_at, match[3], key) if match and taken_at else None
+
+
+def parse_segment(key: str) -> tuple[str, int] | None:
+    """Return the chain and number of the segment with this key, or None if the key is not that of a segment."""
+    match = SEGMENT_KEY.fullmatch(key)
+    return (match[1], int(match[2])) if match and chain_began_at(match[1]) else None
+
+
+def parse_backup_number(key: str) -> int | None:
+    """Return the number of the backup whose folder holds this key, or None if it is in no backup's folder."""
+    match = BACKUP_KEY.fullmatch(key)
+    return int(match[1]) if match else None
+
+
+def chain_began_at(chain: str) -> datetime | None:
+    """Return when a chain began, or None if this is not the name of a chain."""
+    return _parse_time(chain.partition("-")[0]) if CHAIN.fullmatch(chain) else None
+
+
+def _parse_time(text: str) -> datetime | None:
+    try:
+        return datetime.fromisoformat(text)
+    except ValueError:
+        return None
+
+
+def parse_manifest(content: bytes, *, of: str) -> Manifest | None:
+    """Return a manifest, or None for a self-contained backup. `of` names its backup or point, for the error.
+
+    Raises:
+        DamagedManifest: it is too large, is not JSON, has an unknown format, or has an invalid member.
+    """
+    try:
+        return _parse_manifest(content)
+    except _Invalid as error:
+        problem = str(error)
+    # Raised out here, so that no parser's error with the manifest's text is attached.
+    raise damaged(of, problem)
+
+
+def damaged(of: str, problem: str) -> DamagedManifest:
+    """Return the error for the manifest of a backup or point."""
+    return DamagedManifest(
+        f"The manifest of {of} in the backup store is damaged: {problem}. Other backups and times may still be "
+        "restored. An operator must check the store."
+    )
+
+
+class _Invalid(Exception):
+    """What is wrong with a manifest, in words that do not quote it."""
+
+
+def _parse_manifest(content: bytes) -> Manifest | None:
+    if len(content) > MAX_MANIFEST_BYTES:
+        raise _Invalid("it is larger than 1 MiB")
+    try:
+        document = json.loads(content)
+    except (ValueError, RecursionError):
+        raise _Invalid("it is not JSON") from None
+    version = _number(document, "format")
+    if version in SELF_CONTAINED_FORMATS and "archive" not in document:
+        return None
+    if version != ARCHIVE_FORMAT:
+        raise _Invalid(f"its format {version} is unknown")
+    archive = _member(document, "archive", dict)
+    manifest = Manifest(
+        release=_name(document, "release", RELEASE),
+        partitions=1 + (len(_member(document, "further_partitions", list)) if "further_partitions" in document else 0),
+        taken_at=_time(document, "taken_at"),
+        chain=_name(archive, "chain", CHAIN),
+        since=_time(archive, "since"),
+        segments=_number(archive, "segments"),
+        counts=tuple(
+            Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
+            for entry in _member(document, "counts", list)
+        ),
+    )
+    if manifest.segments == 0:
+        raise _Invalid("it names no segment")
+    return manifest
+
+
+def _member(parent: object, name: str, kind: type) -> Any:
+    value = parent.get(name) if isinstance(parent, dict) else None
+    if type(value) is not kind:
+        raise _Invalid(f"`{name}` is missing or invalid")
+    return value
+
+
+def _number(parent: object, name: str) -> int:
+    value: int = _member(parent, name, int)
+    if not 0 <= value <= MAX_NUMBER:
+        raise _Invalid(f"`{name}` is out of range")
+    return value
+
+
+def _time(parent: object, name: str) -> datetime:
+    return EPOCH + _number(parent, name) * MILLISECOND
+
+
+def _name(parent: object, name: str, form: re.Pattern[str]) -> str:
+    value: str = _member(parent, name, str)
+    if not form.fullmatch(value):
+        raise _Invalid(f"`{name}` is missing or invalid")
+    return value
