@@ -22,6 +22,7 @@ from provisioning.spec import (
     ObservedCluster,
     ObservedNode,
     ReleaseState,
+    can_archive,
 )
 
 
@@ -67,6 +68,7 @@ def desired_of(
         gateway=Gateway(row.size.gateway),
         manifest=manifest_of(row),
         requires_data=row.requires_data,
+        archives_log=row.archive_days > 0 and can_archive(release.version),
     )
 
 
@@ -99,6 +101,8 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         "data_source": f"{row.data_source.cluster_id}/{row.data_source.number}" if row.data_source else "",
         "lifecycle": str(row.lifecycle),
         "drill": "yes" if row.drill_of_id else "",
+        # Absent when off, so that the manifests of existing clusters stay as they are.
+        **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
     }
 
 
