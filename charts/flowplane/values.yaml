@@ -137,7 +137,7 @@ backupStore:
   pathStyle: true
   # Secret with access-key and secret-key.
   existingSecret: flowplane-backup-store
-  # A second Secret with the same entries, for web, which needs few rights in the bucket (README.md). Defaults to the first.
+  # A Secret with the same entries for web, which needs fewer rights (docs/connections.md). Defaults to existingSecret.
   webSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
 
