@@ -3,6 +3,7 @@
 A recording is never made again, because it stands for what users have on their disks.
 """
 
+import json
 import subprocess
 import sys
 import tarfile
@@ -64,6 +65,27 @@ def leave_orders(node):
         for index, job in enumerate(node.take_jobs(timeout_ms=1000)):
             if index % 2:
                 node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+
+def assert_orders_finish(client):
+    """Take every order through its remaining waits."""
+    for number in ORDERS:
+        client.publish("confirmed", f"order-{number}", {"confirmed": number}, message_id="once")
+    shipped = {}
+
+    def are_all_shipped():
+        for job in client.poll("pay", timeout_ms=3000):
+            client.complete(job)
+        client.call("BroadcastSignal", pb.BroadcastSignalRequest(signalName="go"))
+        shipped.update((job.key, json.loads(job.variables)) for job in client.poll("ship", timeout_ms=3000))
+        return len(shipped) >= len(ORDERS)
+
+    client.wait_until(are_all_shipped)
+    expected = [{"order": f"order-{number}", "confirmed": number, "insured": number} for number in ORDERS]
+    assert sorted(shipped.values(), key=lambda variables: variables["confirmed"]) == expected
+    assert client.count_instances() == len(ORDERS) + 2
+    # The same files keep their versions.
+    assert [deployed.process.version for deployed in client.deploy(*MODELS).deployments] == [1, 1]
 
 
 def record(version, folder):

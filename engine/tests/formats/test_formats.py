@@ -1,6 +1,5 @@
 """Data of every format opens whole, and the previous release takes over from this one."""
 
-import json
 import subprocess
 
 import pytest
@@ -8,37 +7,17 @@ from flowplane_engine import __version__
 from flowplane_engine.node.layout import FORMAT
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.cluster.client import Client
+from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
-from tests.formats.recorded import FIRST_COMMITS, MODELS, ORDERS, archive_of, check_out, leave_orders, publish
+from tests.formats.recorded import FIRST_COMMITS, archive_of, assert_orders_finish, check_out, leave_orders, publish
 from tests.node.process import ROOT, NodeProcess
 
-# The last commit of release 1.0.0.
-PREVIOUS_RELEASE = "3d30b50"
+# The last commit of each earlier release.
+RELEASES = {"1.0.0": "3d30b50", "1.1.0": "895fb7d"}
 
 
 def unpack(version, folder):
     subprocess.run(["tar", "-x", "--no-same-owner", "-f", archive_of(version), "-C", folder], check=True)
-
-
-def assert_orders_finish(client):
-    """Take every order through its remaining waits."""
-    for number in ORDERS:
-        client.publish("confirmed", f"order-{number}", {"confirmed": number}, message_id="once")
-    shipped = {}
-
-    def are_all_shipped():
-        for job in client.poll("pay", timeout_ms=3000):
-            client.complete(job)
-        client.call("BroadcastSignal", pb.BroadcastSignalRequest(signalName="go"))
-        shipped.update((job.key, json.loads(job.variables)) for job in client.poll("ship", timeout_ms=3000))
-        return len(shipped) >= len(ORDERS)
-
-    client.wait_until(are_all_shipped)
-    expected = [{"order": f"order-{number}", "confirmed": number, "insured": number} for number in ORDERS]
-    assert sorted(shipped.values(), key=lambda variables: variables["confirmed"]) == expected
-    assert client.count_instances() == len(ORDERS) + 2
-    # The same files keep their versions.
-    assert [deployed.process.version for deployed in client.deploy(*MODELS).deployments] == [1, 1]
 
 
 def test_every_format_has_a_recording_and_a_commit_in_the_manual():
@@ -66,10 +45,11 @@ def test_a_cluster_of_format_2_opens(tmp_path):
         assert_orders_finish(cluster)
 
 
-# It needs the repository's history, which a copy of the source lacks.
+# These need the repository's history, which a copy of the source lacks.
 @pytest.mark.chaos
-def test_from_the_previous_release_to_this_one_and_back(tmp_path):
-    with NodeProcess(tmp_path / "data", program=check_out(PREVIOUS_RELEASE, tmp_path)) as node:
+@pytest.mark.parametrize("release", RELEASES)
+def test_from_an_earlier_release_to_this_one_and_back(tmp_path, release):
+    with NodeProcess(tmp_path / "data", program=check_out(RELEASES[release], tmp_path)) as node:
         leave_orders(node)
         node.stop()
         node.start("-m", "flowplane_engine")
@@ -82,5 +62,22 @@ def test_from_the_previous_release_to_this_one_and_back(tmp_path):
 
         node.start()
 
-        assert node.status()["version"] == "1.0.0"
+        assert node.status()["version"] == release
         assert_orders_finish(Client({0: node}))
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(900)
+def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_load(tmp_path):
+    previous = max(RELEASES)
+    earlier = check_out(RELEASES[previous], tmp_path)
+    with Cluster(tmp_path, program=earlier) as cluster:
+        with (load := Load(cluster)).running():
+            for program, version in (((), __version__), (earlier, previous)):
+                for node_id in (2, 1, 0):
+                    load.advance()
+                    assert cluster.nodes[node_id].stop() == 0
+                    cluster.start(node_id, program=program)
+                assert {node.status()["version"] for node in cluster.nodes.values()} == {version}
+
+        load.check()

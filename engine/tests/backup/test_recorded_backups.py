@@ -1,0 +1,25 @@
+"""Backups of every format are restored whole."""
+
+import tarfile
+
+import pytest
+from flowplane_engine.backup.contents import BACKUP_FORMAT
+from tests.backup.store import back_up
+from tests.cluster.client import Client
+from tests.formats.recorded import assert_orders_finish
+from tests.formats.recorded_backups import FIRST_COMMITS, archive_of, layout_of
+from tests.node.process import ROOT, NodeProcess
+
+
+@pytest.mark.parametrize("version", range(1, BACKUP_FORMAT + 1))
+def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
+    assert f"| {version} | `{FIRST_COMMITS[version]}` |" in (ROOT.parent / "docs" / "engine.md").read_text()
+    with tarfile.open(archive_of(version)) as archive:
+        for member in archive:
+            prefix.write(member.name, archive.extractfile(member).read())
+    assert prefix.manifest(2)["format"] == version
+
+    with NodeProcess(tmp_path / "data", *prefix.restoring(2), *layout_of(version)) as node:
+        assert_orders_finish(Client({0: node}))
+
+        assert back_up(node, 3) == "done"

@@ -1,0 +1,45 @@
+"""Backups as earlier commits wrote them: `python -m tests.formats.recorded_backups FORMAT` records a format, once."""
+
+import os
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
+from tests.formats.recorded import check_out, leave_orders
+from tests.node.process import NodeProcess
+
+# The commit that first wrote each backup format. docs/engine.md has the same list.
+FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7"}
+
+
+def archive_of(version):
+    return Path(__file__).with_name(f"backup-{version}.tar.xz")
+
+
+def layout_of(version):
+    return () if version == 1 else ("--partitions", "3")
+
+
+def record(version, folder):
+    """Record backup 2. From format 3 on, it builds on backup 1."""
+    os.environ.update(FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY=ACCESS_KEY, FLOWPLANE_ENGINE_BACKUP_SECRET_KEY=SECRET_KEY)
+    program = check_out(FIRST_COMMITS[version], folder)
+    with serving(folder) as store:
+        prefix = Prefix(store)
+        with NodeProcess(folder / "data", *prefix.options, *layout_of(version), program=program) as node:
+            leave_orders(node)
+            assert back_up(node, 1) == "done"
+            node.wait_until(lambda: node.take_jobs(timeout_ms=1000))
+            assert back_up(node, 2) == "done"
+            server = node.log_server()
+        server.wait(60)
+    with tarfile.open(archive_of(version), "x:xz") as archive:
+        for path in sorted(filter(Path.is_file, prefix.folder.rglob("*"))):
+            archive.add(path, path.relative_to(prefix.folder))
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        record(int(sys.argv[1]), Path(temporary))
