@@ -14,6 +14,7 @@ from provisioning import layouts
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import Archive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
 from provisioning.backends.engine.tls import Authority, load_authority
@@ -50,7 +51,6 @@ from provisioning.backends.kubernetes.names import (
 )
 from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.node_client import PodProxyClient
-from provisioning.backends.kubernetes.node_states import BACKUP_NODE
 from provisioning.backends.kubernetes.observer import ClusterObserver
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.preflight import check_region

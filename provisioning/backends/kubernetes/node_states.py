@@ -5,6 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 
+from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, NodeReport, NodeStatus
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.node_client import PodProxyClient
@@ -12,8 +13,6 @@ from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.spec import DesiredCluster, TaskState
 
-# Only the node that was asked for a backup knows its progress.
-BACKUP_NODE = 0
 _NOT_SERVING = frozenset({NodeStatus.NO_RESPONSE, NodeStatus.STARTING, NodeStatus.LOG_UNAVAILABLE})
 _NO_REPORT = NodeReport(NodeStatus.NO_RESPONSE)
 

@@ -6,9 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
+from provisioning.backends.engine.cluster import BACKUP_NODE, choose_message, is_majority_damaged, least_advanced
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
 from provisioning.backends.kubernetes.kinds import Object, meta
-from provisioning.backends.kubernetes.node_states import BACKUP_NODE, NodeState
+from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
@@ -22,8 +23,6 @@ SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
 LATE_SECONDS = 30.0
 # Namespace, StatefulSet, pods, claims, node status, and one list per kind, for a single node. A test checks this count.
 OBSERVE_REQUESTS = 13
-# The least advanced download stands for the cluster. One that has not begun must be requested while others run.
-_FETCH_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 _UNIX_EPOCH = datetime.fromtimestamp(0, UTC)
 # The conditions that Kubernetes sets to True when a namespace's deletion is blocked.
 _BLOCKING_CONDITIONS = (
@@ -73,7 +72,7 @@ class Observation:
             return absent
         pods = self._workload.pods
         (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
-        exits = (self._about(node_id, pod.explain_termination()) for node_id, pod in pods.items())
+        exits = ((node_id, pod.explain_termination()) for node_id, pod in pods.items())
         healthy_partitions = max(map(self._count_healthy_partitions, self._pods), default=0)
         return replace(
             absent,
@@ -94,7 +93,7 @@ class Observation:
             endpoint=self._endpoint(),
             restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
             failed_starts=max((pod.restarts + 1 for pod in pods.values() if pod.exit_status), default=0),
-            last_exit=next(filter(None, exits), ""),
+            last_exit=choose_message(self._desired.size, exits),
         )
 
     @property
@@ -188,15 +187,12 @@ class Observation:
         for pod in self._pods.values():
             if pod.has_data(self._desired.data) and (failure := explain_failed_restore(pod.exit_status)):
                 return TaskState.FAILED, failure
-        fetches = (state.fetch for state in self._objects.nodes.values())
-        return min(fetches, key=lambda fetch: _FETCH_ORDER.index(fetch[0]), default=(TaskState.DONE, ""))
+        return least_advanced(state.fetch for state in self._objects.nodes.values())
 
     @property
     def _is_damaged(self) -> bool:
-        """Whether most copies of the log are unreadable. Fewer can be replaced from the others, without a backup."""
-        copies = self._desired.size.replication_factor
-        pods = self._workload.pods.items()
-        return sum(pod.exit_status == DAMAGED_EXIT for node_id, pod in pods if node_id < copies) > copies // 2
+        damaged = (node_id for node_id, pod in self._workload.pods.items() if pod.exit_status == DAMAGED_EXIT)
+        return is_majority_damaged(self._desired.size, damaged)
 
     @property
     def _keeps_previous(self) -> bool:
@@ -216,8 +212,8 @@ class Observation:
             return _explain_terminating(namespace)
         # A node whose process is not running comes first, because the others may be waiting for it.
         node_ids = sorted({*self._expected_nodes, *self._pods}, key=lambda found: (found in self._objects.nodes, found))
-        messages = (self._about(node_id, self._explain_node(node_id, self._pods.get(node_id))) for node_id in node_ids)
-        return next(filter(None, messages), "")
+        messages = ((node_id, self._explain_node(node_id, self._pods.get(node_id))) for node_id in node_ids)
+        return choose_message(self._desired.size, messages)
 
     def _explain_node(self, node_id: int, pod: Pod | None) -> str:
         if pod is None:
@@ -229,9 +225,6 @@ class Observation:
             return "Its data is damaged. An operator can delete its claim and pod; it then copies from the other nodes."
         message = pod.explain_wait()
         return self._add_warning(message) if message == STARTING_MESSAGE else message
-
-    def _about(self, node_id: int, message: str) -> str:
-        return f"Node {node_id}: {message}" if message and self._is_replicated else message
 
     def _add_warning(self, message: str) -> str:
         """Append the latest Kubernetes warning, if any, to a message."""

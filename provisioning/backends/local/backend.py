@@ -12,6 +12,7 @@ from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import Archive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
@@ -19,7 +20,7 @@ from provisioning.backends.local.files import read_json, translate_os_errors, wr
 from provisioning.backends.local.former import LocalFormerEngines
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import RegionFolder
-from provisioning.backends.local.observing import BACKUP_NODE, observe_cluster
+from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from provisioning.backends.engine.cluster import BACKUP_NODE, choose_message, is_majority_damaged, least_advanced
 from provisioning.backends.engine.node import (
     DAMAGE_MESSAGE,
     DAMAGED_EXIT,
@@ -23,11 +23,7 @@ DATA_MISSING = (
     "delete it."
 )
 NODE_DATA_MISSING = "Its data is missing. It is restarted, and copies the data from the other nodes."
-# Only the node that was asked for a backup knows its progress, so it is always the same one.
-BACKUP_NODE = 0
 _SHORTAGES = frozenset({NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL})
-# A restore is in the first of these states that one of the nodes is in.
-_RESTORE_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,19 +57,21 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         for folder in folders
     ]
     healthy_partitions = max(state.healthy_partitions for state in states)
-    restore = min(states, key=lambda state: _RESTORE_ORDER.index(state.data))
+    data, data_detail = least_advanced((state.data, state.data_detail) for state in states)
+    # Reported damage stops the restarts of all nodes.
+    is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
     # A node that is down now matters more than an earlier exit of one that runs again.
     down_first = sorted(states, key=lambda state: state.node.running)
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
         available=healthy_partitions >= desired.size.partitions,
         healthy_partitions=healthy_partitions,
-        data=restore.data,
-        data_detail=restore.data_detail,
+        data=data,
+        data_detail=data_detail,
         keeps_previous=any(folder.keeps_previous for folder in folders),
-        damage=DAMAGE_MESSAGE if _is_majority_damaged(desired, states) else "",
-        waits_for=_first_message(desired, ((state.node, state.waits_for) for state in states)),
-        last_exit=_first_message(desired, ((state.node, state.last_exit) for state in down_first)),
+        damage=DAMAGE_MESSAGE if is_damaged else "",
+        waits_for=_explain_wait(desired, states),
+        last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         endpoint=Endpoint(f"{address}:{next(iter(records.values())).ports.grpc}"),
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
@@ -81,19 +79,10 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
     return _add_backup(observed, desired, cluster)
 
 
-def _first_message(desired: DesiredCluster, messages: Iterable[tuple[ObservedNode, str]]) -> str:
-    """Return the first message that is not empty, with its node's id if the cluster has several nodes."""
-    for node, message in messages:
-        if message:
-            is_named = desired.size.nodes > 1 and message != DATA_MISSING
-            return f"Node {node.node_id}: {message}" if is_named else message
-    return ""
-
-
-def _is_majority_damaged(desired: DesiredCluster, states: list[_NodeState]) -> bool:
-    """Return whether damage keeps the cluster from serving. Reported damage stops the restarts of all its nodes."""
-    replicas = desired.size.replication_factor
-    return sum(state.is_damaged for state in states if state.node.node_id < replicas) > replicas // 2
+def _explain_wait(desired: DesiredCluster, states: list[_NodeState]) -> str:
+    if any(state.waits_for == DATA_MISSING for state in states):
+        return DATA_MISSING
+    return choose_message(desired.size, ((state.node.node_id, state.waits_for) for state in states))
 
 
 def _add_backup(observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
