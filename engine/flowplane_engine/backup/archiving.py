@@ -6,7 +6,7 @@ import asyncio
 import logging
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.backup.tasks import TIMEOUT_SECONDS, run_transfer
+from flowplane_engine.backup.outcome import TIMEOUT_SECONDS, run_transfer
 
 if TYPE_CHECKING:
     from flowplane_engine.backup.contents import Reason
@@ -36,13 +36,13 @@ class Archiver:
         self._counted_positions: list[int] = []
         self._running: asyncio.Task[None] | None = None
         self._writing: asyncio.Task[None] | None = None
-        for replica in node.replicas.values() if interval_seconds else ():
-            replica.snapshotting.archived_position = 0
+        for replica in node.replicas.values():
+            replica.snapshotting.waits_for_archive = bool(interval_seconds)
 
     def describe(self) -> dict[str, Any]:
         """Return the archive's part of the node's status."""
         replicas = self._node.replicas.values()
-        pending = (it.log.last_position - (it.snapshotting.archived_position or 0) for it in replicas)
+        pending = (it.log.last_position - it.snapshotting.archived_position for it in replicas)
         return {
             "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
             "archive_failure": (self._failure or "") if self._is_responsible else "",
@@ -83,7 +83,7 @@ class Archiver:
             time = await self._wait_for_interval()
 
     async def _wait_for_interval(self) -> int:
-        """Return the next multiple of the interval once it has come, or the time if the clock was set back."""
+        """Return the next multiple of the interval once it has come, or the time if the clock has jumped back."""
         clock = self._node.clock
         due = (clock.read_ms() // self._interval_ms + 1) * self._interval_ms
         while 0 < (left := due - clock.read_ms()) <= self._interval_ms:

@@ -8,8 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.location import Source
+from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.backup.restoring import fetch, is_available_locally
-from flowplane_engine.backup.tasks import run_transfer
 from flowplane_engine.node.management import NOT_READY, BadRequest, HttpResponse, json_response
 from flowplane_engine.node.versions import Origin
 

@@ -6,16 +6,17 @@ import asyncio
 import logging
 from contextlib import asynccontextmanager
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
     from flowplane_engine.cluster.connection import ClusterConnection
 
@@ -44,7 +45,7 @@ class PeerCalls:
         self._numbers = count(1)
         self._waiting: dict[asyncio.Timeout, str] = {}
         self._answering: dict[tuple[str, int], asyncio.Task[None]] = {}
-        self._background: set[asyncio.Task[None]] = set()
+        self._background = BackgroundTasks()
         self._handlers: Mapping[str, Callable[[bytes], Awaitable[bytes]]] = {}
 
     async def ask(self, peer: str, topic: str, content: bytes, seconds: float) -> bytes:
@@ -65,7 +66,7 @@ class PeerCalls:
         except (RequestFailed, TimeoutError):
             raise Unavailable("The partition's leader did not respond. The call may have taken effect.") from None
         except asyncio.CancelledError:
-            self._start(self._connection.publish(_subject_of(peer), _encode(_Envelope(self._token, number))))
+            self._background.start(self._connection.publish(_subject_of(peer), _encode(_Envelope(self._token, number))))
             raise
         finally:
             self._waiting.pop(patience, None)
@@ -88,14 +89,13 @@ class PeerCalls:
 
     async def finish(self, seconds: float) -> None:
         """Wait for the responses that are being prepared."""
-        if self._background:
-            await asyncio.wait(self._background, timeout=seconds)
+        await self._background.wait(seconds)
 
     def _receive(self, message: bytes, reply: str) -> None:
         request = _decode(message)
         call = request.caller, request.number
         if request.topic:
-            task = self._answering[call] = self._start(self._answer(request, reply))
+            task = self._answering[call] = self._background.start(self._answer(request, reply))
             task.add_done_callback(lambda _: self._answering.pop(call))
         elif abandoned := self._answering.get(call):
             abandoned.cancel()
@@ -107,12 +107,6 @@ class PeerCalls:
             logger.error("peer_request_failed topic=%s reason=%s", request.topic, describe_failure(error))
         else:
             await self._connection.publish(reply, response)
-
-    def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        task = asyncio.create_task(work)
-        self._background.add(task)
-        task.add_done_callback(self._background.discard)
-        return task
 
 
 def _subject_of(token: str) -> str:

@@ -50,16 +50,17 @@ class ClusterConnection:
 
     async def stay_connected(self, first_attempts: int) -> None:
         """Keep a connection. At the start the first server gets several attempts, because it may be starting."""
-        failure = ""
+        for _ in range(first_attempts):
+            if not await self._connect_to_any(self._addresses[:1]):
+                break
+            await asyncio.sleep(_POLL_SECONDS)
+        reported = ""
         while True:
             if self.client is None:
-                first_attempts -= 1
-                reason = await self._connect_to_any(self._addresses[: 1 if first_attempts >= 0 else None])
-                if not reason:
-                    first_attempts = 0
-                elif reason != failure and first_attempts < 0:
+                reason = await self._connect_to_any(self._addresses)
+                if reason and reason != reported:
                     logger.warning("log_servers_unreachable reason=%s", reason)
-                failure = reason if first_attempts <= 0 else ""
+                reported = reason
             await asyncio.sleep(_POLL_SECONDS)
 
     @asynccontextmanager

@@ -74,7 +74,7 @@ class ClusterReplica(Replica):
     def describe(self) -> ReplicaReport:
         """Return this replica's part of a heartbeat."""
         can_lead = self.is_current and not self.watch.doubts
-        archived = self.snapshotting.archived_position or 0
+        archived = self.snapshotting.archived_position
         return ReplicaReport(
             self.log.known_position, can_lead, self.term, *self._snapshot_positions, self.kept.position, archived
         )

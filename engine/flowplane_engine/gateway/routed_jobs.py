@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.gateway.jobs import PUSHED_JOBS, check_worker, read_wait_ms
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Iterable, Iterator
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.ready_jobs import Reservation
 
-T = TypeVar("T")
 
 _NO_WAIT: Final = -1
 _DEADLINE_MARGIN_MS: Final = 5000
@@ -35,7 +35,7 @@ class RoutedJobCalls:
     def __init__(self, node: Node, leaders: Leaders) -> None:
         self._node = node
         self._leaders = leaders
-        self._background: set[asyncio.Task[object]] = set()
+        self._background = BackgroundTasks()
 
     async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
@@ -89,7 +89,7 @@ class RoutedJobCalls:
         poll.CopyFrom(request)
         poll.maxJobsToActivate, poll.requestTimeout = limit, _NO_WAIT
         # Once the leader is asked, its answer must be read even if the worker leaves, or the jobs would stay locked.
-        asking = self._keep(asyncio.create_task(self._ask(partition, poll)))
+        asking = self._background.start(self._ask(partition, poll))
         try:
             return await asyncio.shield(asking)
         except asyncio.CancelledError:
@@ -120,7 +120,7 @@ class RoutedJobCalls:
 
     def _release(self, jobs: Iterable[gateway.ActivatedJob]) -> None:
         for job in jobs:
-            self._keep(asyncio.create_task(self._expire(job)))
+            self._background.start(self._expire(job))
 
     async def _expire(self, job: gateway.ActivatedJob) -> None:
         """End an activation now or leave it to its deadline. Near that, a late call might end another worker's."""
@@ -128,8 +128,3 @@ class RoutedJobCalls:
             request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
             with suppress(RpcError, Unavailable, NotLeader):
                 await self._leaders.call_once(partition_of_key(job.key), "UpdateJobTimeout", request)
-
-    def _keep(self, task: asyncio.Task[T]) -> asyncio.Task[T]:
-        self._background.add(task)
-        task.add_done_callback(self._background.discard)
-        return task

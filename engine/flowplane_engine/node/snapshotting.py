@@ -36,12 +36,14 @@ class Snapshotting:
     """Takes the snapshots of one partition.
 
     Attributes:
-        archived_position: the last record that is known to be archived; None if the log is not archived.
+        archived_position: the last record that is known to be in the backup store.
+        waits_for_archive: the log after that record is kept.
     """
 
     def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
         """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
-        self.archived_position: int | None = None
+        self.archived_position = 0
+        self.waits_for_archive = False
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
@@ -61,15 +63,15 @@ class Snapshotting:
         """The position up to which neither this node nor the archive needs the log. Serving comes before archiving."""
         covered = self._snapshots.covered_position
         is_too_large = self._log.size * len(self._disk.snapshot_bytes) > MAX_UNARCHIVED_BYTES
-        if self.archived_position is None or is_too_large or self._disk.is_low:
+        is_held = self.waits_for_archive and not is_too_large and not self._disk.is_low
+        if covered > self.archived_position and not is_held:
             return covered
         # The last archived record shows that the log continues the archive.
         return min(covered, max(self.archived_position - 1, 0))
 
     def record_archived(self, position: int) -> None:
-        """Release the log up to this record, if it is held for the archive."""
-        if self.archived_position is not None:
-            self.archived_position = max(self.archived_position, position)
+        """Note that the backup store has the log up to this record."""
+        self.archived_position = max(self.archived_position, position)
 
     def restart_count(self, log_bytes: int) -> None:
         """Reset the count to the log bytes after the newest snapshot."""
