@@ -7,6 +7,7 @@ every Redis command and key, and every control plane file in the state directory
 from __future__ import annotations
 
 import base64
+import gzip
 import subprocess
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -115,6 +116,19 @@ def control_plane_files(home: Home) -> Iterator[Chunk]:
     excluded = (home.region, home.store / "data", home.demo, home.database_folder)
     for path in sorted(home.root.iterdir()):
         yield from (chunk for chunk in files(path, except_below=excluded))
+
+
+def segments(home: Home) -> Iterator[Chunk]:
+    """Yield the segments in the backup store, decompressed."""
+    for path in sorted(home.store.glob("data/*/*/archive/*/*.tar.gz")):
+        with suppress(FileNotFoundError):  # the cleanup may have deleted it
+            yield str(path), gzip.decompress(path.read_bytes())
+
+
+def manifests(home: Home) -> Iterator[Chunk]:
+    """Yield the manifests and restore points in the backup store. They are all that the control plane reads there."""
+    for path in sorted(home.store.glob("data/**/*.json")):
+        yield from files(path)
 
 
 def files(path: Path, *, except_below: tuple[Path, ...] = ()) -> Iterator[Chunk]:

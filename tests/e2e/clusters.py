@@ -1,9 +1,13 @@
 """A customer's cluster in end-to-end tests, changed through the REST API."""
 
+import json
+import time
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from uuid import UUID
 
+from embedded.http_client import wait_for
 from embedded.store import BUCKET
 from provisioning.backends.local.layout import RegionFolder
 from tests.provisioning.backends.tokens import EngineClient
@@ -56,6 +60,39 @@ class Cluster:
     def back_up(self):
         self.change("backups")
         return self.backups()[0]["id"]
+
+    def set_archive(self, days):
+        self.customer.api("PATCH", self.path, {"archive_days": days})
+        assert self.healthy()["archive_days"] == days
+
+    def archive(self, as_of=None):
+        return self.customer.api("GET", f"{self.path}/archive" + (f"?as_of={as_of}" if as_of else ""))
+
+    def segments(self):
+        return set(self.stored.glob("archive/*/*.tar.gz"))
+
+    def manifest(self, backup):
+        number = self.customer.api("GET", f"/backups/{backup}")["number"]
+        return json.loads((self.stored / "1" / str(number) / "manifest.json").read_text())
+
+
+def mark_time():
+    """Return a time after all earlier commands and before all later ones. The log's times are whole milliseconds."""
+    time.sleep(0.01)
+    now = datetime.now(UTC)
+    time.sleep(0.01)
+    return now.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def run_periodic_tasks(stack):
+    """Restart the clock process, which runs all periodic tasks at startup."""
+    stack.supervisor.stop(("clock",))
+    stack.supervisor.start(("clock",))
+
+
+def await_cleanup(stack, is_done):
+    run_periodic_tasks(stack)
+    wait_for(lambda: is_done() or None, seconds=120, what="The cleanup of the store")
 
 
 @contextmanager

@@ -80,7 +80,7 @@ class Customer(UserClient):
         assert response.ok, response.text
         return response.text
 
-    def create_cluster(self, **overrides: str) -> dict[str, Any]:
+    def create_cluster(self, **overrides: str | int) -> dict[str, Any]:
         """Request a small cluster. The response contains the cluster and its operation."""
         body = {
             "name": f"cluster-{uuid4().hex[:6]}",

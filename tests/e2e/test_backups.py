@@ -9,7 +9,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
-from tests.e2e.clusters import LATER_RELEASES, running_cluster, steps_of
+from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_tasks, running_cluster, steps_of
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -52,6 +52,64 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
     assert cluster.client.complete_waiting() == {1, 2, 4}
 
 
+def test_a_point_in_time_can_be_copied_and_restored_and_the_restore_undone(stack, customer, cluster):
+    too_early = mark_time()
+    cluster.set_archive(7)
+    wait_for(lambda: cluster.archive()["earliest"], seconds=60, what="The first restore point")
+    cluster.client.create(3)
+    with_three = mark_time()
+    assert cluster.client.complete_waiting() == {1, 2, 3}
+    cluster.client.create(4)
+    with_four = mark_time()
+    cluster.client.create(5)
+    cluster.back_up()
+
+    assert cluster.archive(cluster.archive()["latest"])["point"]["counts"]["instances"] == 2
+    refused = customer.request("POST", f"{cluster.path}/restore-to-time", {"as_of": too_early})
+    assert (refused.status_code, refused.json()["error"]["code"]) == (409, "time_not_restorable")
+    with running_cluster(stack, customer, from_cluster=cluster.id, as_of=with_four) as copy:
+        assert copy.client.complete_waiting() == {4}
+
+    # No backup has this one. The engine archives it when it stops for the restore.
+    cluster.client.create(6)
+    before_restore = mark_time()
+    preview = cluster.request("restore-to-time?dry_run=true", as_of=with_three)
+    assert steps_of(cluster.change("restore-to-time", as_of=with_three)) == steps_of(preview)
+    cluster.client.create(7)
+    assert cluster.client.list_waiting() == {1, 2, 3, 7}
+
+    cluster.change("restore-to-time", as_of=before_restore)
+    assert cluster.client.list_waiting() == {4, 5, 6}
+
+    # A time that was restored once is a backup, which outlasts the archive.
+    cluster.set_archive(0)
+    await_cleanup(stack, lambda: not any(cluster.stored.glob("points/*/*.json")))
+    (pinned,) = (backup for backup in cluster.backups() if backup["as_of"] == with_three)
+    cluster.change("restore-backup", backup=pinned["id"])
+    assert cluster.client.complete_waiting() == {1, 2, 3}
+
+
+def test_a_second_backup_adds_only_the_log_and_outlives_the_first(stack, customer, cluster):
+    first, first_segments = cluster.back_up(), cluster.segments()
+    cluster.client.create(3)
+    second, second_segments = cluster.back_up(), cluster.segments()
+    cluster.client.create(4)
+    third = cluster.back_up()
+
+    (added,) = second_segments - first_segments
+    assert {segment.parent for segment in first_segments} == {added.parent}
+    assert cluster.manifest(second)["archive"]["segments"] == 2
+    assert len(cluster.segments()) == 3
+
+    for backup in (first, third):
+        assert customer.request("DELETE", f"/backups/{backup}").ok
+    await_cleanup(stack, lambda: cluster.segments() == second_segments)
+    assert len(list(cluster.stored.glob("1/*/manifest.json"))) == 1
+
+    cluster.change("restore-backup", backup=second)
+    assert cluster.client.complete_waiting() == {1, 2, 3}
+
+
 def test_a_failed_upgrade_rolls_back_and_a_successful_one_leaves_a_backup(stack, customer, cluster):
     assert "is rolled back to 1.2.0" in cluster.fail("upgrade", release="1.2.2", without_backup=True)
     assert cluster.healthy()["release"] == "1.2.0"
@@ -79,8 +137,8 @@ def test_a_restore_repairs_damaged_data_and_a_damaged_backup_changes_nothing(sta
     cluster.change("restore-backup", backup=backup)
     cluster.client.create(3)
 
-    (snapshot,) = cluster.stored.rglob("snapshot")
-    snapshot.write_bytes(snapshot.read_bytes()[::-1])
+    (segment,) = cluster.segments()
+    segment.write_bytes(segment.read_bytes()[::-1])
     serving = stack.engines(cluster.id)
     assert cluster.fail("restore-backup", backup=backup).startswith("restore_failed: The backup is damaged")
     cluster.healthy()
@@ -115,9 +173,7 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
             found = {file.parent for file in cluster.stored.glob("1/*/manifest.json")}
             return found if predicate(found) else None
 
-        # The clock process runs all periodic tasks at startup.
-        stack.supervisor.stop(("clock",))
-        stack.supervisor.start(("clock",))
+        run_periodic_tasks(stack)
         return wait_for(check, seconds=120, what="The backups in the store")
 
     customer.api("PATCH", cluster.path, {"backup_every_hours": 24, "backups_kept": 1})

@@ -21,11 +21,14 @@ from tests.e2e.canaries import (
     control_plane_files,
     files,
     find_canaries,
+    manifests,
     monitor_redis,
     postgres_dump,
     postgres_files,
     redis_keys,
+    segments,
 )
+from tests.e2e.clusters import mark_time
 from tests.e2e.engine import retry_rpc
 from tests.e2e.stack import Stack
 
@@ -104,12 +107,15 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
     with monitor_redis(stack.home) as monitor:
-        created = customer.create_cluster(name="watched")
+        created = customer.create_cluster(name="watched", archive_days=7)
         cluster_id = created["cluster"]["id"]
         assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
         variables = customer.create_credential(cluster_id)
         token = stack.access_token(variables)
+        archive = f"/clusters/{cluster_id}/archive"
+        wait_for(lambda: customer.api("GET", archive)["earliest"], seconds=60, what="The first restore point")
         run_workflow(variables, token, canaries)
+        as_of = mark_time()
         # Now that the engine has data, run everything that observes a cluster: stop, start, backup, restore and the
         # read endpoints.
         for change in ("suspend", "resume", "backups"):
@@ -118,12 +124,18 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
         (backup,) = customer.api("GET", f"/clusters/{cluster_id}/backups")["items"]
         restore = customer.api("POST", f"/clusters/{cluster_id}/restore-backup", {"backup": backup["id"]})
         assert customer.wait_for_operation(restore)["state"] == "succeeded"
-        for path in ("", "/operations", "/credentials"):
+        counts = customer.api("GET", f"{archive}?as_of={customer.api('GET', archive)['latest']}")["point"]["counts"]
+        assert (counts["instances"], counts["incidents"]) == (1, 1)
+        # The response to a request with a key is stored.
+        key = {"Idempotency-Key": uuid4().hex}
+        restore = customer.request("POST", f"/clusters/{cluster_id}/restore-to-time", {"as_of": as_of}, key).json()
+        assert customer.wait_for_operation(restore)["state"] == "succeeded"
+        for path in ("", "/operations", "/credentials", "/backups"):
             customer.api("GET", f"/clusters/{cluster_id}{path}")
         stack.manage("system", "reconcile", cluster_id, "--dry-run")
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
-    assert set(find_canaries(canaries, files(stack.home.store))), "the backup does not hold the canaries"
+    assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"
     # Positive control: each search must find a string that is known to be there.
     control = {"cluster id": cluster_id}
     for name, chunks in {
@@ -133,9 +145,13 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
         "logs": files(stack.home.logs),
     }.items():
         assert find_canaries(control, chunks), f"the search of {name} finds nothing"
+    # The numbers of what was running are too short to search for, so the names of their fields stand in.
+    counted = {"counts": '"subscriptions":', "counts of a response": "counted_at"}
+    assert find_canaries(counted, manifests(stack.home))
+    assert find_canaries(canaries, manifests(stack.home)) == []
 
     # Secrets and access tokens must not be stored either.
-    canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token}
+    canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token, **counted}
     found = [
         *find_canaries(canaries, postgres_dump(stack)),
         *find_canaries(canaries, postgres_files(stack.home)),

@@ -17,7 +17,7 @@ from provisioning.backends.local.record import EngineRecord, find_running
 from provisioning.backends.local.secret import read_secret
 from provisioning.enums import StepKind
 from tests.e2e import canaries
-from tests.e2e.clusters import LATER_RELEASES, running_cluster, steps_of
+from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, running_cluster, steps_of
 from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.provisioning.backends.ledger import Ledger, retried
 from tests.provisioning.backends.tokens import EngineClient
@@ -47,10 +47,17 @@ def lifetime():
 @pytest.fixture(scope="module")
 def cluster(stack, ledger, lifetime):
     stack.manage("owner", "shell", "-c", LATER_RELEASES + MORE_MEMORY)
-    cluster = lifetime.enter_context(running_cluster(stack, stack.customer(), **with_size("resilient")))
+    cluster = lifetime.enter_context(running_cluster(stack, stack.customer(), archive_days=7, **with_size("resilient")))
     retried(cluster.client.deploy)
     ledger.create(cluster.client, 6)
     return cluster
+
+
+@pytest.fixture(scope="module", autouse=True)
+def beginning(cluster, ledger):
+    """A time before all faults and changes, and what the cluster had then."""
+    wait_for(lambda: cluster.archive()["earliest"], seconds=TIMEOUT_SECONDS, what="The first restore point")
+    return mark_time(), ledger.copy()
 
 
 @pytest.fixture
@@ -189,16 +196,19 @@ def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engi
     assert cluster.healthy()["release"] == "1.2.1"
 
 
-def test_a_backup_is_restored_into_a_new_cluster_and_in_place(stack, cluster, engine, ledger):
-    backup, later = cluster.back_up(), ledger.copy()
+def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(stack, cluster, engine, ledger, beginning):
+    recently, later = mark_time(), ledger.copy()
     later.create(engine, 6)
+    cluster.back_up()
     size, release = (cluster.healthy()[name] for name in ("plan_type", "release"))
 
-    with running_cluster(stack, cluster.customer, from_backup=backup, **with_size(size), release=release) as copy:
-        ledger.check(copy.client)
+    began_at, first = beginning
+    source = {"from_cluster": cluster.id, "as_of": began_at}
+    with running_cluster(stack, cluster.customer, **source, **with_size(size), release=release) as copy:
+        first.check(copy.client)
     later.check(engine)
 
-    cluster.change("restore-backup", backup=backup)
+    cluster.change("restore-to-time", as_of=recently)
     ledger.create(engine, 3)
     ledger.check(engine)
     assert not any(node.keeps_previous for node in cluster.folder.nodes())
@@ -213,3 +223,4 @@ def test_deletion_leaves_nothing(stack, cluster, lifetime):
     assert stack.engines(cluster.id) == []
     assert {path.parent.name for path in (stack.home.region / "local").glob(f"*/{cluster.id}*")} == {"guards"}
     require_free(ports.all)
+    await_cleanup(stack, lambda: not any(path.is_file() for path in cluster.stored.rglob("*")))

@@ -11,14 +11,18 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
+from embedded.http_client import wait_for
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.archive import RestorePoint
 from provisioning.backends.engine.node import DAMAGE_MESSAGE
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
+from tests.e2e.clusters import mark_time
 from tests.provisioning.backends.conftest import SMALL, local_region
 from tests.provisioning.backends.contract import await_change, await_observed, converge, follow, with_retries
 from tests.provisioning.backends.contract_harnesses import (
@@ -307,6 +311,25 @@ def test_a_backup_is_restored_in_place_and_rolled_back(harness: Harness, cluster
 
     assert not reconcile_fully(harness, cluster).keeps_previous
     assert waiting(harness, cluster) == latest
+
+
+def test_an_engine_that_archives_can_be_restored_to_a_time(harness: Harness) -> None:
+    with new_cluster(harness, archives_log=True) as desired:
+        fill(harness, desired)
+        archive, long_ago = harness.backend.archive(desired.cluster_id), datetime(2000, 1, 1, tzinfo=UTC)
+        wait_for(lambda: archive.range(not_before=long_ago), seconds=60, what="The first restore point")
+        with client(harness, desired) as engine:
+            engine.create(3)
+            as_of = datetime.fromisoformat(mark_time())
+            engine.create(4)
+        back_up(harness, desired, 1)
+
+        point = archive.find(as_of, not_before=long_ago)
+        assert isinstance(point, RestorePoint)
+        archive.pin(point, 2)
+        restored = replace(desired, data=DesiredData(1, BackupRef(desired.cluster_id, 2)))
+        reconcile_fully(harness, restored)
+        assert waiting(harness, restored) == {1, 2, 3}
 
 
 def test_a_failed_restore_leaves_the_engine_serving(harness: Harness, shared: DesiredCluster) -> None:
