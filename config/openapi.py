@@ -13,6 +13,12 @@ from tenants.roles import SCOPE_DESCRIPTIONS
 
 _WRITES = ("post", "put", "patch", "delete")
 
+_NEAREST_TIME = {
+    "type": "string",
+    "format": "date-time",
+    "nullable": True,
+    "description": "For `time_not_restorable`: the nearest restorable time on that side; null if there is none.",
+}
 _PROBLEM_SCHEMA = {
     "type": "object",
     "description": "An error (RFC 9457). `code` is stable; further members depend on it.",
@@ -28,6 +34,9 @@ _PROBLEM_SCHEMA = {
         "errors": {"type": "object", "additionalProperties": True, "description": "All errors, by member."},
         "limit": {"type": "integer"},
         "used": {"type": "integer"},
+        "reason": {"type": "string", "description": "For `time_not_restorable`: why, such as `gap` or `future`."},
+        "nearest_before": _NEAREST_TIME,
+        "nearest_after": _NEAREST_TIME,
     },
     "additionalProperties": True,
 }
@@ -107,6 +116,8 @@ def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
         for method, operation in operations.items():
             is_write = method in _WRITES
             errors = _ALWAYS | (_WITH_ID if "{" in path else {}) | (_ON_WRITES if is_write else {}) | _RETRYABLE
+            if any(parameter["name"] == "as_of" for parameter in operation.get("parameters", ())):
+                errors |= {"409": "This time cannot be restored."}
             for status, description in errors.items():
                 operation["responses"].setdefault(status, _response(description))
             if is_write:

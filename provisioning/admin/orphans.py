@@ -160,7 +160,12 @@ class OrphanAdmin(OperatorAdmin):
 def _preview_context(entry: Orphan) -> dict[str, Any]:
     row, error = orphans.preview_adoption(entry)
     adoption = [_describe_field(row, name) for name in _ADOPTION_FIELDS] if row else []
-    return {"adoption": adoption, "adoption_error": error, "resources": entry.found}
+    return {
+        "adoption": adoption,
+        "adoption_error": error,
+        "resources": entry.found,
+        "deletes_backups": orphans.has_unknown_backups(entry),
+    }
 
 
 def _describe_field(row: Cluster, name: str) -> tuple[str, object]:

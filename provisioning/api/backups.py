@@ -60,7 +60,7 @@ class ClusterBackupsView(WriteView):
     "Restore a backup to a cluster",
     "Replace the cluster's data with a backup. The current data is kept until the engine is healthy on the backup's "
     "data, and the cluster rolls back if it is not healthy in time. After a successful restore, everything since the "
-    "backup is lost.",
+    "backup is lost, unless the cluster's log archive has it.",
     schemas.BackupRestore,
 )
 class RestoreBackupView(ClusterActionView):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from rest_framework import serializers
 
+from provisioning.api.times import InstantField
 from provisioning.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
 from provisioning.envfile import FORMATS
 from provisioning.spec import Lifecycle
@@ -19,7 +20,7 @@ class DryRunQuery(Query):
 class DeletionQuery(DryRunQuery):
     """Parameters for deleting a cluster."""
 
-    purge = Flag("If true, skip the undo window and also delete the cluster's backups. This cannot be undone.")
+    purge = Flag("If true, skip the undo window and also delete the backups and log archive. This cannot be undone.")
 
 
 class ClusterQuery(NameQuery):
@@ -45,6 +46,12 @@ class BackupQuery(PageQuery):
 
     reason = ChoiceParameter(BackupReason)
     state = ChoiceParameter([state for state in BackupState if state is not BackupState.REMOVED])
+
+
+class ArchiveQuery(Query):
+    """Parameters for reading a cluster's log archive."""
+
+    as_of = InstantField("A time to check, and to get the counts for.", required=False)
 
 
 class EnvFileQuery(Query):

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import asdict
+from datetime import datetime
 from typing import Any
 
 from provisioning.enums import STEP_TITLES, Stage
+from provisioning.policy import format_instant
 from provisioning.selectors import (
     BackupDetail,
     Catalogue,
     ClusterDetail,
     FormerEngineDetail,
     OperationDetail,
+    PointInTime,
+    RestorableRange,
     StepDetail,
 )
 from provisioning.services import Preview
@@ -51,6 +56,7 @@ def cluster(view: ClusterDetail) -> dict[str, Any]:
         "backup_every_hours": row.backup_every_hours,
         "backups_kept": row.backups_kept,
         "drill_every_days": row.drill_every_days,
+        "archive_days": row.archive_days,
         "next_backup_at": row.backup_due_at if view.is_managed else None,
         "next_drill_at": row.drill_due_at if view.is_managed else None,
         "last_backup_at": view.backed_up_at,
@@ -62,7 +68,11 @@ def cluster(view: ClusterDetail) -> dict[str, Any]:
         }
         if view.last_drill
         else None,
-        "data_source": {"backup": row.data_source_id, "cluster_id": row.data_source.cluster_id}
+        "data_source": {
+            "backup": row.data_source_id,
+            "cluster_id": row.data_source.cluster_id,
+            "as_of": _instant(row.data_source.as_of),
+        }
         if row.data_source
         else None,
         "drill_of": row.drill_of_id,
@@ -100,12 +110,55 @@ def backup(view: BackupDetail) -> dict[str, Any]:
         "partitions": row.partitions,
         "replication_factor": row.replication_factor,
         "created_at": row.created_at,
+        "as_of": _instant(row.as_of),
         "finished_at": row.finished_at,
         "error_message": row.error_message,
         "verified_at": row.verified_at,
         "recovery_seconds": None if row.recovery_seconds is None else round(row.recovery_seconds, 3),
         "loss_seconds": None if row.loss_seconds is None else round(row.loss_seconds, 3),
         "current_drill": view.drill_id,
+    }
+
+
+def archive(times: RestorableRange, point: PointInTime | None) -> dict[str, Any]:
+    """Serialize the restorable times of a cluster, and what was running at one of them."""
+    row = times.source.row
+    return {
+        "cluster_id": row.pk,
+        "cluster_name": row.name,
+        "cluster_is_gone": times.source.is_gone,
+        "archive_days": row.archive_days,
+        "earliest": _instant(times.earliest),
+        "latest": _instant(times.latest),
+        "point": _point(point) if point else None,
+    }
+
+
+def _point(point: PointInTime) -> dict[str, Any]:
+    counts = point.counts and {
+        "counted_at": _instant(point.counts.at),
+        "instances": point.counts.instances,
+        "jobs": point.counts.jobs,
+        "timers": point.counts.timers,
+        "subscriptions": point.counts.subscriptions,
+        "incidents": point.counts.incidents,
+        "processes": point.counts.processes,
+    }
+    return {"as_of": _instant(point.as_of), "release": point.release, "partitions": point.partitions, "counts": counts}
+
+
+def _instant(moment: datetime | None) -> str | None:
+    return format_instant(moment) if moment else None
+
+
+def _receipt(report: Mapping[str, Any]) -> dict[str, Any]:
+    """Serialize a deletion report. Those of earlier releases say nothing about the store."""
+    return {
+        "removed": report["removed"],
+        "kept": report["kept"],
+        "archive_kept_until": report.get("archive_kept_until"),
+        "store_emptied_at": report.get("store_emptied_at"),
+        "store_error": report.get("store_error", ""),
     }
 
 
@@ -117,7 +170,7 @@ def operation(view: OperationDetail) -> dict[str, Any]:
         "drill_of": view.drill_of,
         "kind": view.kind,
         "changes": view.changes,
-        "receipt": view.deletion_report,
+        "receipt": _receipt(view.deletion_report) if view.deletion_report else None,
         "state": view.state,
         "verdict": view.verdict,
         "percent": view.percent,

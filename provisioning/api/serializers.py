@@ -7,6 +7,7 @@ from typing import Any
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
+from provisioning.api.times import InstantField
 from provisioning.enums import (
     BackupReason,
     BackupState,
@@ -20,6 +21,7 @@ from provisioning.enums import (
     StepState,
 )
 from provisioning.placement import LABEL, MAX_LABELS
+from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validation import SCHEDULE_BOUNDS
 from provisioning.spec import Gateway, Lifecycle
 from provisioning.verdicts import Verdict
@@ -47,7 +49,11 @@ def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
 
 
 class ClusterCreation(StrictSerializer):
-    """A request for a new cluster. `release` defaults to the channel's default, or to the release of `from_backup`."""
+    """A request for a new cluster.
+
+    `release` defaults to the channel's default. For a copy, it defaults to the release that wrote the data, if the
+    channel still has that.
+    """
 
     name = NameField(allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT)
@@ -76,6 +82,26 @@ class ClusterCreation(StrictSerializer):
         allow_null=True,
         help_text="Create the cluster from this backup, in any region. The size must have the same partition count.",
     )
+    from_cluster = serializers.UUIDField(
+        required=False,
+        allow_null=True,
+        help_text="Create a copy of this cluster as it was at `as_of`. It may be suspended, damaged or deleted.",
+    )
+    as_of = InstantField("The time of `from_cluster` to copy.", required=False, allow_null=True)
+    archive_days = _schedule_field(
+        "archive_days",
+        f"Days of point-in-time recovery; 0 for off. Default: {DEFAULT_ARCHIVE_DAYS} for the stage `prod` if the "
+        "release and the installation support it, otherwise 0.",
+    )
+
+    def validate(self, attrs: dict[str, Any]) -> dict[str, Any]:
+        """Require at most one source of data, and all of it."""
+        if attrs["from_backup"] and (attrs.get("from_cluster") or attrs.get("as_of")):
+            raise serializers.ValidationError({"from_backup": ["Give either this, or `from_cluster` and `as_of`."]})
+        for given, needed in (("from_cluster", "as_of"), ("as_of", "from_cluster")):
+            if attrs.get(given) and not attrs.get(needed):
+                raise serializers.ValidationError({needed: [f"This field is required with `{given}`."]})
+        return attrs
 
 
 class ClusterChange(StrictSerializer):
@@ -91,6 +117,11 @@ class ClusterChange(StrictSerializer):
     backups_kept = _schedule_field("backups_kept", "The number of scheduled backups to keep.")
     drill_every_days = _schedule_field(
         "drill_every_days", "Days between restore tests of the newest backup; 0 for manual only."
+    )
+    archive_days = _schedule_field(
+        "archive_days",
+        "Days of point-in-time recovery; 0 for off. Turning it on or off restarts the engine. Fewer days permanently "
+        "delete the older times.",
     )
 
 
@@ -124,6 +155,12 @@ class BackupRestore(StrictSerializer):
     """The backup to restore."""
 
     backup = serializers.UUIDField(source="backup_id")
+
+
+class TimeRestore(StrictSerializer):
+    """The point in time to restore."""
+
+    as_of = InstantField("The time whose data the cluster gets.")
 
 
 class CredentialCreation(StrictSerializer):
@@ -186,6 +223,7 @@ class DataSourceSchema(serializers.Serializer[Any]):
 
     backup = serializers.UUIDField()
     cluster_id = serializers.UUIDField(help_text="The cluster that was backed up.")
+    as_of = serializers.DateTimeField(allow_null=True, help_text="The point in time, if the backup is of one.")
 
 
 class FormerEngineSchema(serializers.Serializer[Any]):
@@ -238,10 +276,11 @@ class ClusterSchema(serializers.Serializer[Any]):
     backup_every_hours = serializers.IntegerField(help_text="Hours between backups; 0 for manual only.")
     backups_kept = serializers.IntegerField(help_text="The number of scheduled backups to keep.")
     drill_every_days = serializers.IntegerField(help_text="Days between restore tests; 0 for manual only.")
+    archive_days = serializers.IntegerField(help_text="Days of point-in-time recovery; 0 for off.")
     next_backup_at = serializers.DateTimeField(allow_null=True)
     next_drill_at = serializers.DateTimeField(allow_null=True)
     last_backup_at = serializers.DateTimeField(
-        allow_null=True, help_text="Time of the newest completed backup in the store."
+        allow_null=True, help_text="Time of the newest completed backup in the store, without those of a point in time."
     )
     last_verified_backup = ProofSchema(allow_null=True)
     data_source = DataSourceSchema(allow_null=True, help_text="Null if the data did not come from a backup.")
@@ -262,7 +301,10 @@ class BackupSchema(serializers.Serializer[Any]):
         help_text="True if the cluster was deleted. Backups outlive their cluster."
     )
     region = serializers.CharField()
-    number = serializers.IntegerField(help_text="The engine's id for the backup. It increases within a cluster.")
+    number = serializers.IntegerField(
+        help_text="The engine's id for the backup. It increases within a cluster. A backup of a point in time has a "
+        "random number below those of the others."
+    )
     reason = serializers.ChoiceField(choices=[item.value for item in BackupReason])
     state = serializers.ChoiceField(choices=[item.value for item in BackupState])
     release = serializers.CharField(
@@ -273,14 +315,50 @@ class BackupSchema(serializers.Serializer[Any]):
     partitions = serializers.IntegerField()
     replication_factor = serializers.IntegerField()
     created_at = serializers.DateTimeField(help_text="The backup contains no changes made after this time.")
+    as_of = serializers.DateTimeField(
+        allow_null=True, help_text="For the reason `point_in_time`, the time whose data it holds. Otherwise null."
+    )
     finished_at = serializers.DateTimeField(allow_null=True)
     error_message = serializers.CharField(allow_blank=True, help_text="Why the backup or its last restore test failed.")
     verified_at = serializers.DateTimeField(allow_null=True, help_text="When the last restore test succeeded.")
     recovery_seconds = serializers.FloatField(
         allow_null=True, help_text="Time from requesting that test until its copy was healthy."
     )
-    loss_seconds = serializers.FloatField(allow_null=True, help_text="The backup's age when that test started.")
+    loss_seconds = serializers.FloatField(allow_null=True, help_text="The age of its data when that test started.")
     current_drill = serializers.UUIDField(allow_null=True, help_text="The operation of the restore test in progress.")
+
+
+class CountsSchema(serializers.Serializer[Any]):
+    """What a cluster was running. The engine counts at each full minute."""
+
+    counted_at = serializers.DateTimeField(help_text="When the engine recorded these numbers.")
+    instances = serializers.IntegerField(help_text="Running process instances.")
+    jobs = serializers.IntegerField(help_text="Open jobs.")
+    timers = serializers.IntegerField()
+    subscriptions = serializers.IntegerField(help_text="Waits for messages.")
+    incidents = serializers.IntegerField(help_text="Open incidents.")
+    processes = serializers.IntegerField(help_text="Deployed process versions.")
+
+
+class PointInTimeSchema(serializers.Serializer[Any]):
+    """A time that can be restored."""
+
+    as_of = serializers.DateTimeField()
+    release = serializers.CharField(help_text="Restoring needs this release or one that upgrades from it.")
+    partitions = serializers.IntegerField()
+    counts = CountsSchema(allow_null=True, help_text="Null if the engine recorded none.")
+
+
+class ArchiveSchema(serializers.Serializer[Any]):
+    """The times that a cluster's log archive can restore. There may be gaps between the earliest and the latest."""
+
+    cluster_id = serializers.UUIDField()
+    cluster_name = serializers.CharField()
+    cluster_is_gone = serializers.BooleanField(help_text="True if the cluster was deleted. It can still be copied.")
+    archive_days = serializers.IntegerField(help_text="0 if point-in-time recovery is off.")
+    earliest = serializers.DateTimeField(allow_null=True, help_text="Null if no time can be restored.")
+    latest = serializers.DateTimeField(allow_null=True, help_text="Taking a backup extends the archive to now.")
+    point = PointInTimeSchema(allow_null=True, help_text="The time that `as_of` names; null without that parameter.")
 
 
 class OperationActorSchema(serializers.Serializer[Any]):
@@ -315,8 +393,18 @@ class ReceiptSchema(serializers.Serializer[Any]):
 
     removed = serializers.ListField(child=serializers.CharField(), help_text="The kind and name of each resource.")
     kept = serializers.ListField(
-        child=serializers.CharField(), help_text="Backups that are kept until you delete them."
+        child=serializers.CharField(),
+        help_text="The backups and the log archive that are still kept. An entry moves to `removed` when it is gone.",
     )
+    archive_kept_until = serializers.DateTimeField(
+        allow_null=True, help_text="When the log archive expires. Null if none is kept."
+    )
+    store_emptied_at = serializers.DateTimeField(
+        allow_null=True,
+        help_text="When the last backup was gone: the store was seen to hold nothing of the cluster, old versions of "
+        "objects included. Null until then.",
+    )
+    store_error = serializers.CharField(allow_blank=True, help_text="Why the store refuses to delete. Usually empty.")
 
 
 class OperationSchema(serializers.Serializer[Any]):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import path
 
-from provisioning.api import backups, files, views
+from provisioning.api import archives, backups, files, views
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
 _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
@@ -25,6 +25,8 @@ urlpatterns = [
     path(f"{_CLUSTER}/delete-former-data", views.DeleteFormerDataView.as_view(), name="cluster-delete-former-data"),
     path(f"{_CLUSTER}/backups", backups.ClusterBackupsView.as_view(), name="cluster-backups"),
     path(f"{_CLUSTER}/restore-backup", backups.RestoreBackupView.as_view(), name="cluster-restore-backup"),
+    path(f"{_CLUSTER}/archive", archives.ArchiveView.as_view(), name="cluster-archive"),
+    path(f"{_CLUSTER}/restore-to-time", archives.RestoreToTimeView.as_view(), name="cluster-restore-to-time"),
     path(f"{_CLUSTER}/operations", views.ClusterOperationsView.as_view(), name="cluster-operations"),
     path(f"{_CLUSTER}/env-file", files.EnvironmentFileView.as_view(), name="cluster-env-file"),
     path(f"{_CLUSTER}/credentials", views.CredentialsView.as_view(), name="cluster-credentials"),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 from uuid import UUID
 
@@ -84,12 +86,15 @@ class ClustersView(WriteView):
     def post(self, request: Request) -> Response:
         """Accept the request and return immediately. Poll the operation for progress."""
         body = read_body(schemas.ClusterCreation, request)
+        source_id, as_of, archive_days = (body.pop(name, None) for name in ("from_cluster", "as_of", "archive_days"))
         cluster_request = ClusterRequest(**{**body, "labels": tuple(body["labels"])})
+        service: Callable[..., Any] = services.create_cluster
+        if source_id is not None:
+            service = partial(services.create_cluster_as_of, source_id=source_id, as_of=as_of)
+        create = partial(service, actor=self.actor, request=cluster_request, archive_days=archive_days)
         if self.is_dry_run:
-            return Response(
-                represent.preview(services.preview(services.create_cluster, actor=self.actor, request=cluster_request))
-            )
-        operation = services.create_cluster(actor=self.actor, request=cluster_request)
+            return Response(represent.preview(services.preview(create)))
+        operation = create()
         view = selectors.cluster(self.actor, operation.cluster_id)
         payload = {
             "cluster": represent.cluster(view),
@@ -117,7 +122,7 @@ class ClusterView(WriteView):
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID) -> Response:
-        """Change the cluster's name, stage, deletion protection, or backup and restore test schedule."""
+        """Change the cluster's name, stage, deletion protection, schedules or days of point-in-time recovery."""
         fields = read_body(schemas.ClusterChange, request)
         return self.submit_cluster_change(cluster_id, services.update_cluster, **fields)
 

@@ -2,6 +2,16 @@
 
 from __future__ import annotations
 
+from provisioning.selectors.archives import (
+    ArchiveSource,
+    PointInTime,
+    RestorableRange,
+    archive_source,
+    deleted_archive_sources,
+    open_archive,
+    point_in_time,
+    restorable_range,
+)
 from provisioning.selectors.backups import BackupDetail, backup, backups_of
 from provisioning.selectors.clusters import (
     ClusterDetail,
@@ -39,21 +49,26 @@ from provisioning.selectors.situations import (
 )
 
 __all__ = [
+    "ArchiveSource",
     "BackupDetail",
     "Catalogue",
     "ClusterDetail",
     "DrillResult",
     "FormerEngineDetail",
     "OperationDetail",
+    "PointInTime",
     "ReconcileInput",
+    "RestorableRange",
     "StepDetail",
     "announcements",
+    "archive_source",
     "backup",
     "backups_of",
     "build_reconcile_input",
     "catalogue",
     "cluster",
     "clusters_of",
+    "deleted_archive_sources",
     "desired_of",
     "due_clusters",
     "former_engine_of",
@@ -62,14 +77,17 @@ __all__ = [
     "load_backup_situation",
     "load_reconcile_input",
     "load_situation",
+    "open_archive",
     "operation",
     "operation_situation_of",
     "operations_across_organizations",
     "operations_of",
     "paces_of",
     "phase_of",
+    "point_in_time",
     "ref_of",
     "regions",
+    "restorable_range",
     "sizes_for",
     "sizes_on_new_engine",
     "unrequested_deletions",

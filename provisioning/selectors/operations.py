@@ -76,7 +76,7 @@ class OperationDetail:
     drill_of: UUID | None
     kind: OperationKind
     changes: Mapping[str, Sequence[Any]]
-    deletion_report: Mapping[str, Sequence[str]] | None
+    deletion_report: Mapping[str, Any] | None
     state: OperationState
     verdict: verdicts.Verdict | None
     percent: int

@@ -28,6 +28,7 @@ from provisioning.services.clusters import (
 from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
 from provisioning.services.former_engines import record_former_observation
+from provisioning.services.points_in_time import create_cluster_as_of, restore_to_time
 from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation
 from provisioning.services.rollouts import commit_rollout
 from provisioning.services.stale_database import record_action
@@ -39,6 +40,7 @@ __all__ = [
     "cancel_operation",
     "commit_rollout",
     "create_cluster",
+    "create_cluster_as_of",
     "delete_backup",
     "delete_former_data",
     "drill_backup",
@@ -52,6 +54,7 @@ __all__ = [
     "request_deletion",
     "resize_cluster",
     "restore_backup",
+    "restore_to_time",
     "resume_cluster",
     "retry_operation",
     "revoke_access",

@@ -7,6 +7,7 @@ cluster.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
@@ -21,7 +22,7 @@ from provisioning.enums import OPEN_STATES, BackupReason, OperationKind, Operati
 from provisioning.errors import (
     StaleGeneration,
 )
-from provisioning.models import Cluster, Operation
+from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy import Change, Control
 from provisioning.services import drills, former_validation, orphans
 from provisioning.services.backups import delete_backup, purge_backups, request_backup
@@ -38,6 +39,7 @@ from provisioning.services.undo import (
 from provisioning.services.validation import (
     ChangeValidator,
     Schedule,
+    describe_time,
     now_of,
     simulate_creation,
     validate_backup,
@@ -52,6 +54,7 @@ from provisioning.services.validation import (
     validate_update,
     validate_upgrade,
 )
+from provisioning.situation import Situation
 from provisioning.spec import ClusterRequest, is_managed
 from provisioning.sql import insert
 from tenants import audit
@@ -61,6 +64,8 @@ from tenants.roles import Permission
 
 # Steps during which clients cannot reach the engine.
 INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE})
+
+_is_previewing = ContextVar("is_previewing", default=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,10 +88,23 @@ class Preview:
     waits_for: str = ""
 
 
+def is_previewing() -> bool:
+    """Return whether `preview` runs the current change, which must then write nothing outside the database."""
+    return _is_previewing.get()
+
+
+def _run_as_preview(change: Callable[..., Operation], arguments: dict[str, Any]) -> Operation:
+    token = _is_previewing.set(True)
+    try:
+        return change(**arguments)
+    finally:
+        _is_previewing.reset(token)
+
+
 def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     """Run a change in a transaction, roll it back, and describe its effect. Raises the same errors as the change."""
     with transaction.atomic():
-        operation = change(**arguments)
+        operation = _run_as_preview(change, arguments)
         steps = [StepKind(step.kind) for step in operation.steps.all()]
         is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
         transaction.set_rollback(True)
@@ -106,15 +124,24 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         return Preview((), {}, is_reversible=True)
     usual = read.paces_of(operation.organization_id)
     paces = [usual[step] for step in steps]
+    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=operation.cluster.archive_days > 0)
     return Preview(
         steps=steps,
-        changes=operation.changes,
-        is_reversible=is_reversible(kind, steps),
+        changes=_without_unsaved_backup(operation.changes),
+        is_reversible=is_reversible(kind, steps, operation.changes),
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
-        how_to_undo=DRILL_UNDO_TEXT if is_drill else describe_undo(kind, steps),
+        how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
     )
+
+
+def _without_unsaved_backup(changes: Changes) -> Changes:
+    """Drop the id of a backup that the preview has pinned. The real change will pin another."""
+    backup_id = changes.get("data_source", (None, None))[1]
+    if "as_of" not in changes or backup_id is None or Backup.objects.filter(pk=backup_id).exists():
+        return changes
+    return {name: pair for name, pair in changes.items() if name != "data_source"}
 
 
 def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
@@ -127,21 +154,25 @@ def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
 
 
 @transaction.atomic
-def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
+def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int | None = None) -> Operation:
     """Save a new cluster and return its create operation. The reconciler provisions it.
+
+    Without `archive_days`, a production cluster gets point-in-time recovery if it can have that.
 
     Raises:
         InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
         LimitReached: the plan's cluster limit is reached.
         NoRegionAvailable: the region is full, or no region matches.
     """
-    row = validate_creation(actor, request)
+    row = validate_creation(actor, request, archive_days)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     insert(row)
     visible = ("name", "stage", "region", "size", "release")
     changes = {audit.key_of(row, name): [None, row.serializable_value(name)] for name in visible}
-    if row.data_source_id is not None:
-        changes["data_source"] = [None, str(row.data_source_id)]
+    if row.archive_days:
+        changes["archive_days"] = [None, row.archive_days]
+    if row.data_source is not None:
+        changes |= {"data_source": [None, str(row.data_source_id)], **describe_time(row.data_source)}
     return _record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
 
 
@@ -156,10 +187,14 @@ def update_cluster(
     backup_every_hours: int | None = None,
     backups_kept: int | None = None,
     drill_every_days: int | None = None,
+    archive_days: int | None = None,
 ) -> Operation:
-    """Change a cluster's name, stage, deletion protection or backup schedule."""
+    """Change a cluster's name, stage, deletion protection, backup schedule or days of point-in-time recovery.
+
+    Only turning point-in-time recovery on or off restarts the engine.
+    """
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
-    validator = validate_update(name, stage, is_protected, schedule)
+    validator = validate_update(name, stage, is_protected, schedule, archive_days)
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     return _apply_change(actor, cluster_id, expected_generation, change, validator)
 
@@ -409,10 +444,7 @@ def _apply_change(
         former_validator: replaces `validator` for a cluster on a former engine.
         release: the target of an upgrade.
     """
-    actor.require(policy.permission_for_change(requested))
-    row = _lock_cluster(actor, cluster_id, expected_generation)
-    situation = read.load_situation(row, now_of(row))
-    policy.enforce(policy.change_refusal(requested, situation, release=release))
+    row, situation = _lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
     change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
     if not change.changes:
         return _operation_for_noop(actor, row, change.kind)
@@ -444,6 +476,23 @@ def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Oper
 
 def _completion_fields() -> dict[str, Any]:
     return {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
+
+
+def require_change(actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change) -> None:
+    """Raise what the change would raise whatever its arguments are. No lock is held afterwards."""
+    with transaction.atomic():
+        _lock_for_change(actor, cluster_id, expected_generation, requested)
+        transaction.set_rollback(True)
+
+
+def _lock_for_change(
+    actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change, *, release: str = ""
+) -> tuple[Cluster, Situation]:
+    actor.require(policy.permission_for_change(requested))
+    row = _lock_cluster(actor, cluster_id, expected_generation)
+    situation = read.load_situation(row, now_of(row))
+    policy.enforce(policy.change_refusal(requested, situation, release=release))
+    return row, situation
 
 
 def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:

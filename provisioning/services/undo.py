@@ -12,7 +12,7 @@ from provisioning import selectors as read
 from provisioning.enums import OperationKind, StepKind
 from provisioning.models import Cluster, Operation
 from provisioning.services.rollouts import rolled_back_fields
-from provisioning.services.validation import ChangeValidator, ValidatedChange
+from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange
 from provisioning.spec import Lifecycle
 from tenants import services as tenancy
 
@@ -45,6 +45,7 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
         "restore, and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, "
         "everything since the backup is permanently lost."
     ),
+    OperationKind.SET_ARCHIVE: "Turn point-in-time recovery off again. That restarts the engine once more.",
     OperationKind.START_NEW_ENGINE: (
         "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "
         "migrated, and you must redeploy your processes. The old data and backups are kept until you delete them."
@@ -56,6 +57,15 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
         "The former engine’s data is permanently deleted. Its backups are kept until you delete them."
     ),
 }
+_ARCHIVED_RESTORE_UNDO_TEXT = (
+    "The current data is kept until the engine is healthy on the restored data. Until then you can cancel the restore, "
+    "and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, the current "
+    "data is deleted. As far as it was archived, you can get it back by restoring a time just before this restore, "
+    "while that time is in the retention."
+)
+_SHORTER_ARCHIVE_UNDO_TEXT = (
+    "You can change the setting back, but {} permanently deleted. Backups are kept, also those of a point in time."
+)
 _UPGRADE_UNDO_TEXT = (
     "You can cancel the upgrade until the engine is healthy on the new release. If it is not healthy in time, the "
     "cluster rolls back automatically to the previous release. A completed upgrade cannot be undone, "
@@ -92,14 +102,31 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     return validate
 
 
-def is_reversible(kind: OperationKind, steps: Sequence[StepKind]) -> bool:
+def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes) -> bool:
     """Return whether a change can be undone after it has completed."""
-    is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps
+    is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
 
-def describe_undo(kind: OperationKind, steps: Sequence[StepKind]) -> str:
+def _shortens_archive(changes: Changes) -> bool:
+    before, after = changes.get("archive_days", (0, 0))
+    return bool(after < (before or 0))
+
+
+def describe_undo(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, is_archiving: bool) -> str:
     """Return the user-facing text that explains how a change can be undone, and until when."""
+    if _shortens_archive(changes):
+        return _SHORTER_ARCHIVE_UNDO_TEXT.format(
+            "the times before the new retention are" if is_archiving else "the log archive is"
+        )
+    if is_archiving and kind is OperationKind.RESTORE_BACKUP:
+        return _ARCHIVED_RESTORE_UNDO_TEXT
+    if is_archiving and kind is OperationKind.DELETE and StepKind.UNDO_WINDOW not in steps:
+        return "The cluster’s data, its log archive and all its backups are deleted immediately."
+    return _describe_undo_by_kind(kind, steps)
+
+
+def _describe_undo_by_kind(kind: OperationKind, steps: Sequence[StepKind]) -> str:
     match kind:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
             return "Flowplane cannot start the former engine again. To keep its data, undo the deletion in time."

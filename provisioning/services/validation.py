@@ -60,11 +60,16 @@ ChangeValidator = Callable[[Cluster], ValidatedChange]
 
 # Reconciler bookkeeping, which is left out of an operation's `changes`.
 _INTERNAL_FIELDS = frozenset(
-    {"previous_release", "is_rolling_out", "rollout_deadline", "start_attempts", "start_after"}
+    {"previous_release", "is_rolling_out", "rollout_deadline", "start_attempts", "start_after", "cleanup_due_at"}
 )
 
 # Field -> (minimum, maximum). Backups run at most hourly, and restore tests at most daily.
-SCHEDULE_BOUNDS = {"backup_every_hours": (0, 24 * 31), "backups_kept": (1, 100), "drill_every_days": (0, 366)}
+SCHEDULE_BOUNDS = {
+    "backup_every_hours": (0, 24 * 31),
+    "backups_kept": (1, 100),
+    "drill_every_days": (0, 366),
+    "archive_days": (0, policy.MAX_ARCHIVE_DAYS),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +81,7 @@ class Schedule:
     drill_every_days: int | None = None
 
 
-def validate_creation(actor: Actor, request: ClusterRequest) -> Cluster:
+def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int | None = None) -> Cluster:
     """Validate a request and return the unsaved cluster. Locks the organization and region, so limits are exact."""
     actor.require(Permission.CLUSTERS_WRITE)
     # Lock the organization before any region or backup, in the same order as restore tests.
@@ -98,8 +103,20 @@ def validate_creation(actor: Actor, request: ClusterRequest) -> Cluster:
         _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
     _require_runnable_size(row.size, row.release)
+    row.archive_days = _initial_archive_days(row, archive_days)
+    row.cleanup_due_at = database_now() if row.archive_days else None
     _require_quota_and_name(row)
     return row
+
+
+def _initial_archive_days(row: Cluster, requested: int | None) -> int:
+    advice = "Choose a later release, or upgrade the cluster first."
+    refusal = policy.archiving_refusal(row.release.pk, has_store=bool(settings.BACKUP_STORE), advice=advice)
+    if requested is None:
+        return policy.DEFAULT_ARCHIVE_DAYS if row.stage == Stage.PROD and refusal is None else 0
+    _require_bounds("archive_days", requested)
+    policy.enforce(refusal if requested else None)
+    return requested
 
 
 def _require_runnable_size(size: Size, release: Release) -> None:
@@ -123,10 +140,17 @@ def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
 
     Choosing a later release tests an upgrade. All regions share one backup store, so any region works.
     """
-    row.release = _get_release(row.channel, version or backup.release_id)
+    row.release = _get_release(row.channel, version or _default_release_for(backup, row.channel))
     _require_readable(backup, row.release)
     _require_layout(backup, row.size)
     row.timeline, row.data_source = 1, backup
+
+
+def _default_release_for(backup: Backup, channel: Channel) -> str:
+    """Return the backup's release. If the channel no longer has it, return its default, if that can read the backup."""
+    is_offered = channel.releases.filter(pk=backup.release_id, is_offered=True).exists()
+    is_readable = backup.release_id in channel.default_release.upgrades_from
+    return channel.default_release_id if is_readable and not is_offered else backup.release_id
 
 
 def _lock_usable_backup(organization_id: UUID, backup_id: UUID, use: policy.BackupUse) -> Backup:
@@ -237,6 +261,7 @@ def validate_update(
     stage: str | None,
     is_protected: bool | None,
     schedule: Schedule = Schedule(),
+    archive_days: int | None = None,
 ) -> ChangeValidator:
     """Return a validator for changing settings. None leaves a setting unchanged."""
 
@@ -250,9 +275,31 @@ def validate_update(
             fields["stage"] = _parse_stage(stage).value
         if is_protected is not None:
             fields["is_protected"] = is_protected
+        if archive_days is not None and archive_days != row.archive_days:
+            _require_bounds("archive_days", archive_days)
+            fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}
+            if not (archive_days and row.archive_days):
+                steps = _validate_archive_switch(row, archive_days)
+                return ValidatedChange(OperationKind.SET_ARCHIVE, fields, describe_changes(row, fields), steps)
         return ValidatedChange(OperationKind.UPDATE, fields, describe_changes(row, fields), steps=())
 
     return validate
+
+
+def _validate_archive_switch(row: Cluster, archive_days: int) -> tuple[StepKind, ...]:
+    """Return the steps that turn archiving on or off. Only the locked row shows that an update is such a change."""
+    policy.enforce(policy.change_refusal(policy.Change.SET_ARCHIVE, read.load_situation(row, now_of(row))))
+    before, previous = read.last_observed(row), row.archive_days
+    row.archive_days = archive_days
+    steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+    row.archive_days = previous
+    return steps
+
+
+def _require_bounds(field: str, value: int) -> None:
+    low, high = SCHEDULE_BOUNDS[field]
+    if not low <= value <= high:
+        raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
 
 
 def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
@@ -260,9 +307,7 @@ def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     for field, value in asdict(schedule).items():
         if value is not None and value != getattr(row, field):
-            low, high = SCHEDULE_BOUNDS[field]
-            if not low <= value <= high:
-                raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
+            _require_bounds(field, value)
             fields[field] = value
     if "backup_every_hours" in fields:
         fields["backup_due_at"] = now_of(row) if fields["backup_every_hours"] else None
@@ -382,7 +427,7 @@ def next_backup_number(row: Cluster) -> int:
     Numbers must increase, and a failed backup's number cannot be reused. Using the database server's clock keeps them
     increasing even after the database is restored from an older copy.
     """
-    last = Backup.objects.filter(cluster=row).aggregate(last=Max("number"))["last"] or 0
+    last = Backup.objects.taken().filter(cluster=row).aggregate(last=Max("number"))["last"] or 0
     return max(int(database_now().timestamp()), last + 1)
 
 
@@ -406,9 +451,15 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
         steps = planner.simulate(
             read.desired_of(row, lifecycle=Lifecycle.RUNNING), replace(before, data=TaskState.ABSENT, nodes=stale)
         )
-        return ValidatedChange(OperationKind.RESTORE_BACKUP, fields, describe_changes(row, fields), steps)
+        changes = {**describe_changes(row, fields), **describe_time(backup)}
+        return ValidatedChange(OperationKind.RESTORE_BACKUP, fields, changes, steps)
 
     return validate
+
+
+def describe_time(backup: Backup) -> dict[str, list[Any]]:
+    """Return the recorded change that names a pinned backup's time, or nothing for another backup."""
+    return {"as_of": [None, policy.format_instant(backup.as_of)]} if backup.as_of else {}
 
 
 def validate_deletion(purge: bool) -> ChangeValidator:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from typing import Any
 
 import pytest
@@ -34,6 +35,11 @@ class TenantResources:
     ids: dict[str, str]
     api_ids: dict[str, str]
 
+    @property
+    def restorable_at(self) -> datetime:
+        """A time that the cluster's archive covers."""
+        return self.cluster.created_at.replace(second=0, microsecond=0) - timedelta(minutes=10)
+
     def ids_for(self, pattern: str) -> dict[str, str]:
         """Return the ids for a route's parameters. API credential routes get the ids of the API credential."""
         return self.ids | (self.api_ids if "api-credentials" in pattern else {})
@@ -47,7 +53,8 @@ class TenantResources:
 
 def make_resources(owner: Person, developer: Person) -> TenantResources:
     """Give an organization a cluster with its operation and backup, credentials of both kinds, and an invitation."""
-    operation = services.create_cluster(actor=owner.actor, request=cluster_request(name=unique("orders")))
+    request = cluster_request(name=unique("orders"))
+    operation = services.create_cluster(actor=owner.actor, request=request, archive_days=7)
     Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc="localhost:26500")
     worker = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
     rest = make_credential(owner, scopes=("clusters:read",))
@@ -72,7 +79,9 @@ def resources(alice: Person, bob: Person, region: FakeRegion) -> TenantResources
     """Create Acorn's resources."""
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
-    return make_resources(alice, bob)
+    made = make_resources(alice, bob)
+    region.add_point(made.cluster.pk, made.cluster.created_at)
+    return made
 
 
 def fingerprint_rows(organization: Organization) -> dict[str, Any]:

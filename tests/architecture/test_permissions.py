@@ -43,6 +43,8 @@ def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):
         return {"backup": acorns.ids["backup_id"]}
+    if route.pattern.endswith("/restore-to-time"):
+        return {"as_of": acorns.restorable_at.isoformat()}
     return BODIES.get((method, route.pattern), {})
 
 

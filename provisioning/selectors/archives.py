@@ -1,0 +1,174 @@
+"""Read which times a cluster's log archive can restore, and what was running then.
+
+The counts describe workflow state. They are read from the store for one response, and must never be stored or logged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db.models import DurationField, ExpressionWrapper, F, QuerySet
+from django.db.models.functions import Now
+
+from common.errors import NotFound, Permanent, Temporary
+from provisioning import executor, policy
+from provisioning.backends.engine.archive import Archive, Counts, DamagedManifest, NearestTimes, RestorePoint
+from provisioning.errors import BackupNotUsable
+from provisioning.models import Cluster
+from provisioning.policy import TimeProblem
+from provisioning.selectors.situations import open_operation_field, situation_of
+from provisioning.situation import Situation
+from tenants.actor import Actor
+from tenants.paging import MAX_LIMIT
+from tenants.roles import Permission
+
+# The start of the retention moves on. The earliest time that is offered stays valid for at least this long.
+OFFER_VALID_FOR = timedelta(minutes=1)
+
+
+@dataclass(frozen=True, slots=True)
+class ArchiveSource:
+    """A cluster whose archive is read. It may be deleted. `now` is the database's time."""
+
+    row: Cluster
+    situation: Situation
+    now: datetime
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether its deletion has finished."""
+        return self.row.deleted_at is not None
+
+    @property
+    def retention_start(self) -> datetime:
+        """The earliest time that a request may name."""
+        return self.now - timedelta(days=self.row.archive_days)
+
+    @property
+    def offered_from(self) -> datetime:
+        """The earliest time to suggest: a full minute that will still be in the retention when it is requested."""
+        return (self.retention_start + OFFER_VALID_FOR + timedelta(minutes=1)).replace(second=0, microsecond=0)
+
+
+@dataclass(frozen=True, slots=True)
+class RestorableRange:
+    """The first and last time that can be restored; both None if there is none. There may be gaps in between."""
+
+    source: ArchiveSource
+    earliest: datetime | None = None
+    latest: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class PointInTime:
+    """A time that can be restored. `counts` is None if the engine recorded none."""
+
+    source: ArchiveSource
+    as_of: datetime
+    release: str
+    partitions: int
+    counts: Counts | None = field(repr=False)
+    stored: RestorePoint = field(repr=False)
+
+
+def archive_source(actor: Actor, cluster_id: UUID) -> ArchiveSource:
+    """Return a cluster, even a deleted one, without calling the store. One query.
+
+    Raises:
+        NotFound: no such cluster in the actor's organization.
+    """
+    row = _clusters(actor).filter(pk=cluster_id).first()
+    if row is None:
+        raise NotFound("There is no such cluster in this organization.")
+    return _source_of(row)
+
+
+def deleted_archive_sources(actor: Actor) -> list[ArchiveSource]:
+    """Return the most recently deleted clusters whose archive has not expired, without calling the store. One query."""
+    retention = ExpressionWrapper(F("archive_days") * timedelta(days=1), output_field=DurationField())
+    rows = _clusters(actor).filter(archive_days__gt=0, deleted_at__gt=Now() - retention)
+    return [_source_of(row) for row in rows.order_by("-deleted_at")[:MAX_LIMIT]]
+
+
+def restorable_range(actor: Actor, cluster_id: UUID) -> RestorableRange:
+    """Return the range of times that can be restored. It is empty for a cluster without an archive.
+
+    Raises:
+        NotFound: no such cluster in the actor's organization.
+        Temporary: the store failed.
+    """
+    source = archive_source(actor, cluster_id)
+    if policy.archive_refusal(source.situation):
+        return RestorableRange(source)
+    with open_archive(source) as archive:
+        found = archive.range(not_before=source.offered_from)
+    return RestorableRange(source, found.earliest, found.latest) if found else RestorableRange(source)
+
+
+def point_in_time(actor: Actor, cluster_id: UUID, as_of: datetime) -> PointInTime:
+    """Return what the archive has for a time. Parts of a millisecond are dropped.
+
+    Raises:
+        NotFound: no such cluster in the actor's organization.
+        NoArchive: its point-in-time recovery is off.
+        TimeNotRestorable: the archive does not cover this time.
+        BackupNotUsable: the archive is damaged at this time.
+        Temporary: the store failed.
+    """
+    source = archive_source(actor, cluster_id)
+    policy.enforce(policy.archive_refusal(source.situation))
+    not_before = source.offered_from if as_of < source.retention_start else source.retention_start
+    # The archive decides before the clock does: if the engine's clock is ahead, its latest time is still restorable.
+    with open_archive(source) as archive:
+        found = archive.find(as_of, not_before=not_before)
+    if isinstance(found, NearestTimes):
+        problem = _problem_of(as_of, found, source)
+        raise policy.time_refusal(problem, as_of, source.situation, before=found.before, after=found.after)
+    return PointInTime(source, found.at, found.release, found.partitions, found.counts, found)
+
+
+@contextmanager
+def open_archive(source: ArchiveSource) -> Iterator[Archive]:
+    """Yield a cluster's archive, and word the store's errors for a user who waits for a response."""
+    region = source.row.region
+    try:
+        yield executor.backend_of(region.slug, region.backend).archive(source.row.pk)
+    except DamagedManifest as error:
+        raise BackupNotUsable(
+            "The log archive is damaged at this time. Choose another time, or a backup.",
+            internal=f"{error.message} {error.internal}",
+            field="as_of",
+        ) from error
+    except (Temporary, Permanent) as error:
+        raise Temporary(
+            "The backup store is not available. Nothing was changed, and the cluster is not affected. Try again, and "
+            "tell an operator if this continues.",
+            internal=f"{error.message} {error.internal}",
+        ) from error
+
+
+def _problem_of(as_of: datetime, nearest: NearestTimes, source: ArchiveSource) -> TimeProblem:
+    if as_of > source.now:
+        return TimeProblem.FUTURE
+    if as_of < source.retention_start:
+        return TimeProblem.BEFORE_RETENTION
+    if nearest.after is None:
+        return TimeProblem.AFTER_ARCHIVE if nearest.before else TimeProblem.EMPTY_ARCHIVE
+    return TimeProblem.GAP if nearest.before else TimeProblem.BEFORE_ARCHIVE
+
+
+def _clusters(actor: Actor) -> QuerySet[Cluster]:
+    actor.require(Permission.CLUSTERS_READ)
+    rows = Cluster.objects.for_organization(actor.organization).select_related("region", "size")
+    return rows.annotate(now=Now(), open_operation_kind=open_operation_field("kind"))
+
+
+def _source_of(row: Cluster) -> ArchiveSource:
+    annotated: Any = row  # the annotations are invisible to the type checker
+    situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
+    return ArchiveSource(row, situation, annotated.now)
