@@ -36,6 +36,7 @@ _ADOPTION_FIELDS = (
     "partitions",
     "timeline",
     "data_source",
+    "archive_days",
     "lifecycle",
     "pause_reason",
     "spec_generation",

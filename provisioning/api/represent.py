@@ -68,11 +68,7 @@ def cluster(view: ClusterDetail) -> dict[str, Any]:
         }
         if view.last_drill
         else None,
-        "data_source": {
-            "backup": row.data_source_id,
-            "cluster_id": row.data_source.cluster_id,
-            "as_of": _instant(row.data_source.as_of),
-        }
+        "data_source": {"backup": row.data_source_id, "cluster_id": row.data_source.cluster_id}
         if row.data_source
         else None,
         "drill_of": row.drill_of_id,

@@ -223,7 +223,6 @@ class DataSourceSchema(serializers.Serializer[Any]):
 
     backup = serializers.UUIDField()
     cluster_id = serializers.UUIDField(help_text="The cluster that was backed up.")
-    as_of = serializers.DateTimeField(allow_null=True, help_text="The point in time, if the backup is of one.")
 
 
 class FormerEngineSchema(serializers.Serializer[Any]):

@@ -268,7 +268,7 @@ def test_restore_in_place(client: APIClient, archived: Cluster, region: FakeRegi
     reconcile_until_idle(archived)
     assert Operation.objects.get(pk=operation["id"]).state == "succeeded"
     source = client.get(f"{CLUSTERS}/{archived.pk}").json()["data_source"]
-    assert source == {"backup": backup["id"], "cluster_id": str(archived.pk), "as_of": backup["as_of"]}
+    assert source == {"backup": backup["id"], "cluster_id": str(archived.pk)}
     assert AuditEvent.objects.get(action="cluster.restore_backup_requested").changes == operation["changes"]
 
 
@@ -297,7 +297,7 @@ def test_copy_of_a_cluster_in_any_state(
     assert len(selectors.deleted_archive_sources(alice.actor)) == (state == "gone")
     created = copy(client, archived, ago(hours=2), region="").json()["cluster"]
     assert (created["region"], created["archive_days"]) == ("pretend", 0)
-    assert created["data_source"]["as_of"] == format_instant(ago(hours=2))
+    assert Backup.objects.get(pk=created["data_source"]["backup"]).as_of == ago(hours=2)
     reconcile_until_idle(Cluster.objects.get(pk=created["id"]))
     assert client.get(f"{CLUSTERS}/{created['id']}").json()["phase"] == "healthy"
     assert restore(client, archived, ago(hours=2)).status_code == {"undo window": 409, "gone": 404}.get(state, 202)
@@ -331,7 +331,8 @@ def test_dry_runs_and_refusals_write_nothing(
     assert error_of(copy(stranger, archived, as_of))[1] == "not_found"
     assert error_of(restore(client, archived, ago(hours=7), **{"If-Match": '"99"'}))[1] == "stale_generation"
     assert error_of(copy(client, archived, as_of, name=archived.name))[1] == "name_taken"
-    assert error_of(copy(client, archived, as_of, plan_type="resilient")) == (409, "backup_not_usable", "plan_type")
+    larger = {"plan_type": "resilient"}
+    assert error_of(copy(client, archived, as_of, **larger)) == (409, "backup_not_usable", "plan_type")
     assert error_of(restore(client, archived, ago(minutes=55))) == (409, "backup_not_usable", "release")
     assert error_of(restore(client, archived, ago(minutes=45))) == (409, "backup_not_usable", "as_of")
     assert (region.store.objects, fingerprint_rows(archived.organization)) == before
