@@ -16,14 +16,15 @@ from uuid import UUID
 
 from kombu.exceptions import OperationalError
 
-from common.errors import ControlPlaneError, Temporary
+from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
+from provisioning.backends.engine.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
 from provisioning.enums import OrphanKind
 from provisioning.errors import RegionUnreachable
-from provisioning.models import Backup, Orphan, Region
-from provisioning.services import backups, orphans, regions, stale_database
+from provisioning.models import Backup, Cluster, Orphan, Region
+from provisioning.services import backups, orphans, regions, stale_database, store_cleanup
 from provisioning.spec import BackupRef
 from provisioning.sql import is_unavailable
 from tenants import tokens
@@ -57,10 +58,11 @@ REMOVAL_TTL = timedelta(minutes=2)
 # Higher than any token that claims will reach, so that no reconciliation can act after this removal.
 FINAL_FENCING_TOKEN = 2**62
 
-# Backups are deleted by number, and these numbers are not in the database.
-UNKNOWN_BACKUPS = (
-    "The engine and its data are deleted. The backup store still has backups whose numbers are unknown. Delete the "
-    "folder {}/ from the store. This entry then closes automatically."
+CLEANUPS_PER_PASS = 200
+
+BACKUPS_OF_ADOPTABLE = (
+    "The backups are kept, because this cluster was also found in the region {}, where it can still be adopted. Adopt "
+    "or delete that orphan. This entry then closes automatically."
 )
 
 
@@ -129,7 +131,7 @@ def clean_up_regions() -> None:
     """
     if stale_database.is_stale():
         return
-    skipped = {region.slug for region in read.regions()} - {region.slug for region in _writable_regions()}
+    skipped = _unwritable_slugs()
     for _ in range(REMOVALS_PER_PASS):
         for backup in (due := backups.due_removals(1, excluded_regions=skipped)):
             _remove_backup(backup, skipped)
@@ -154,21 +156,26 @@ def _remove_backup(backup: Backup, skipped: set[str]) -> None:
 
 def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
     has_former_engine = orphan.kind == OrphanKind.CLUSTER and orphans.has_former_engine(orphan)
+    has_unknown_backups = orphans.has_unknown_backups(orphan)
+    if has_unknown_backups and (slug := orphans.region_of_adoptable(orphan)):
+        orphans.record_removal_failure(orphan, BACKUPS_OF_ADOPTABLE.format(slug))
+        return
 
     def remove(backend: ClusterBackend) -> bool:
         if orphan.kind == OrphanKind.BACKUP:
             return backend.delete_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
         if has_former_engine and not backend.former.stop(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
             return False
-        return backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN)
+        # The engine goes first, because it may still be writing its archive.
+        if not backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
+            return False
+        return not has_unknown_backups or StoreFolder(backend.bucket(), orphan.cluster_id).delete_all()
 
     is_gone, error_message = _try_remove(orphan.region, remove, skipped)
     if error_message:
         orphans.record_removal_failure(orphan, error_message)
     elif not is_gone:
         orphans.record_removal_progress(orphan)
-    elif orphan.kind == OrphanKind.CLUSTER and orphans.has_unknown_backups(orphan):
-        orphans.record_removal_failure(orphan, UNKNOWN_BACKUPS.format(orphan.cluster_id))
     else:
         orphans.record_removed(orphan)
 
@@ -185,6 +192,61 @@ def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skippe
     except Exception:  # error boundary: one failed deletion must not block the others
         logger.exception("deletion failed in region %s", region.slug)
         return False, "An unexpected error occurred. See the clock process's log."
+
+
+def clean_up_store() -> None:
+    """Delete expired restore points and unused segments of the due clusters, unless the database is stale.
+
+    This may take minutes, so the clock process runs it in a thread. A region whose store fails is skipped for the rest
+    of the pass.
+    """
+    failed: set[str] = set()
+    for _ in range(CLEANUPS_PER_PASS):
+        if stale_database.is_stale():
+            return
+        row = store_cleanup.claim_due(excluded_regions=failed | _unwritable_slugs())
+        if row is None:
+            return
+        try:
+            _clean_up_folder(row)
+        except ControlPlaneError as error:
+            logger.warning("store cleanup failed for cluster %s: %s (%s)", row.pk, error.message, error.internal)
+            store_cleanup.record_failure(row, error.message, is_temporary=isinstance(error, Temporary))
+            if isinstance(error, Temporary):
+                failed.add(row.region_id)
+        except Exception as error:  # error boundary: one cluster must not block the others
+            if is_unavailable(error):
+                raise
+            logger.exception("store cleanup failed for cluster %s", row.pk)
+            store_cleanup.record_failure(row, _message_of(error), is_temporary=False)
+
+
+def _clean_up_folder(row: Cluster) -> None:
+    inputs = store_cleanup.load_input(row)
+    backend = executor.backend_of(row.region_id, row.region.backend)
+    try:
+        folder = StoreFolder(backend.bucket(), row.pk)
+    except Permanent:  # the region has no store
+        if inputs.may_have_stored:
+            raise
+        store_cleanup.record_result(inputs, store_cleanup.CleanupResult(CleanupPlan(), is_empty=inputs.is_final))
+        return
+    # A purge waits for backups that a copy is still reading.
+    is_last = inputs.is_final and not inputs.has_backups
+    deletes_all = is_last and inputs.is_purged
+    plan = CleanupPlan() if deletes_all else folder.plan_cleanup(inputs.rules, completed=inputs.completed)
+    if (deletes_all or plan.expired) and not store_cleanup.is_still_valid(inputs):
+        store_cleanup.record_outdated(row)
+        return
+    folder.delete(plan.expired)
+    if deletes_all and not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
+        plan = CleanupPlan(has_more=True, has_chains=True)
+    result = store_cleanup.CleanupResult(
+        plan,
+        is_empty=is_last and not plan.has_more and (deletes_all or folder.is_empty()),
+        newest_point_at=folder.newest_point_at() if row.deleted_at is not None and plan.has_points else None,
+    )
+    store_cleanup.record_result(inputs, result)
 
 
 def take_inventories() -> None:
@@ -223,6 +285,10 @@ def _reachable_regions() -> list[Region]:
 def _writable_regions() -> list[Region]:
     """Return the regions that are reachable and not in maintenance."""
     return [region for region in _reachable_regions() if region.maintenance_since is None]
+
+
+def _unwritable_slugs() -> set[str]:
+    return {region.slug for region in read.regions() if region.unreachable_since or region.maintenance_since}
 
 
 def call_regions(

@@ -90,7 +90,8 @@ def _readers_of(backup: Any) -> QuerySet[Cluster]:
 
 
 def purge_backups(row: Cluster) -> None:
-    """Remove every backup of a cluster that was deleted without an undo window."""
+    """Remove every backup and the archive of a cluster that was deleted without an undo window."""
+    Cluster.objects.filter(pk=row.pk).update(archive_days=0, cleanup_due_at=Now())
     kept = Backup.objects.filter(cluster=row, state__in=(BackupState.COMPLETED, BackupState.FAILED))
     kept.update(state=BackupState.REMOVING)
 
@@ -111,8 +112,10 @@ def due_removals(limit: int, *, excluded_regions: Collection[str] = ()) -> list[
     return list(rows.order_by("created_at")[:limit])
 
 
+@transaction.atomic
 def record_removed(backup: Backup) -> None:
-    """Record that the backup has been fully removed from the store."""
+    """Record that the backup's folder has been removed from the store. The cleanup then deletes its unused segments."""
+    orphans.request_cleanup(backup.cluster_id)
     Backup.objects.filter(pk=backup.pk, state=BackupState.REMOVING).update(state=BackupState.REMOVED)
 
 

@@ -1,13 +1,36 @@
-"""Deletion reports list what a deletion removes. They are written beforehand and accurate once it has succeeded."""
+"""Deletion reports say what a deletion removes, what the backup store still keeps, and when the last of that was gone.
+
+A report is written before the removal, and is accurate once that has succeeded. Each cleanup of the store updates it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from django.db import transaction
+from django.db.models import QuerySet
 
 from provisioning import selectors as read
-from provisioning.enums import BackupState, StepKind
-from provisioning.models import Backup, Operation, OperationStep
+from provisioning.backends.engine.expiry import RETENTION_MARGIN
+from provisioning.enums import BackupState, OperationKind, OperationState, StepKind
+from provisioning.models import Backup, Cluster, Operation, OperationStep
 from provisioning.placement import format_minute
+from tenants.db_time import database_now
+
+ARCHIVE = "Archived log"
+# An entry of `kept` is a name, which may be followed by this and a remark.
+SEPARATOR = ", "
+BEING_DELETED = f"{SEPARATOR}being deleted"
+
+EMPTY_REPORT: Mapping[str, Any] = {
+    "removed": [],
+    "kept": [],
+    "archive_kept_until": None,
+    "store_emptied_at": None,
+    "store_error": "",
+}
 
 
 def record_deletion_report(inputs: read.ReconcileInput, resources: Sequence[str]) -> None:
@@ -19,8 +42,83 @@ def record_deletion_report(inputs: read.ReconcileInput, resources: Sequence[str]
     if operation_id is None:
         return
     steps = OperationStep.objects.filter(operation=operation_id, kind=StepKind.UNDO_WINDOW)
-    stored = Backup.objects.filter(cluster=row, state__in=(BackupState.COMPLETED, BackupState.FAILED))
-    backups = [f"Backup {backup.number} of {format_minute(backup.created_at)}" for backup in stored.order_by("number")]
     is_kept = row.drill_of_id is not None or steps.exists()
-    report = {"removed": [*resources, *([] if is_kept else backups)], "kept": backups if is_kept else []}
+    # The cleanup corrects this from the last restore point, which is usually earlier.
+    until = archive_expires_at(row, inputs.now) if is_kept and row.archive_days else None
+    kept = [*_describe_backups(row, is_purged=not is_kept), *([_describe_archive(until)] if row.archive_days else [])]
+    report = {**EMPTY_REPORT, "removed": list(resources), "kept": kept, "archive_kept_until": _iso(until)}
     Operation.objects.filter(pk=operation_id, deletion_report__isnull=True).update(deletion_report=report)
+
+
+@transaction.atomic
+def update_deletion_report(
+    row: Cluster,
+    *,
+    has_archive: bool | None = None,
+    archive_kept_until: datetime | None = None,
+    is_store_empty: bool = False,
+    error_message: str = "",
+) -> None:
+    """Update a deleted cluster's report with what a cleanup has seen. What is no longer kept moves to `removed`.
+
+    With `has_archive=None`, the store could not be read, and the report's statement about it stays.
+    """
+    operation = _deletion_of(row).select_for_update(no_key=True).first()
+    if operation is None:
+        return
+    # A forced deletion may have no report, and one from an earlier release lacks keys.
+    before = {**EMPTY_REPORT, **(operation.deletion_report or {})}
+    report = before | {"store_error": error_message}
+    if has_archive is None:
+        if before["store_emptied_at"]:
+            return
+        archive = [entry for entry in before["kept"] if _name_of(entry) == ARCHIVE]
+    else:
+        archive = [_describe_archive(archive_kept_until)] if has_archive else []
+        report["archive_kept_until"] = _iso(archive_kept_until)
+        report["store_emptied_at"] = (before["store_emptied_at"] or _iso(database_now())) if is_store_empty else None
+    report["kept"] = [] if is_store_empty else [*_describe_backups(row), *archive]
+    names = dict.fromkeys([*before["removed"], *map(_name_of, before["kept"])])
+    still_kept = set(map(_name_of, report["kept"]))
+    report["removed"] = [name for name in names if name not in still_kept]
+    if report != operation.deletion_report:
+        Operation.objects.filter(pk=operation.pk).update(deletion_report=report)
+
+
+def is_purged(row: Cluster) -> bool:
+    """Return whether a deleted cluster was deleted without an undo window, and so with its backups. Two queries."""
+    operation = _deletion_of(row).first()
+    if operation is None or row.drill_of_id is not None:
+        return False
+    return not operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists()
+
+
+def archive_expires_at(row: Cluster, last_point_at: datetime) -> datetime:
+    """Return when the last restore point of a deleted cluster expires. The next cleanup then deletes the archive."""
+    return last_point_at + timedelta(days=row.archive_days) + RETENTION_MARGIN
+
+
+def _deletion_of(row: Cluster) -> QuerySet[Operation]:
+    rows = Operation.objects.filter(cluster=row, kind=OperationKind.DELETE, state=OperationState.SUCCEEDED)
+    return rows.order_by("-created_at")
+
+
+def _describe_backups(row: Cluster, *, is_purged: bool = False) -> list[str]:
+    states = (BackupState.COMPLETED, BackupState.FAILED, BackupState.REMOVING)
+    return [
+        f"Backup {backup.number} of {format_minute(backup.taken_at)}"
+        + (BEING_DELETED if is_purged or backup.state == BackupState.REMOVING else "")
+        for backup in Backup.objects.filter(cluster=row, state__in=states).order_by("number")
+    ]
+
+
+def _describe_archive(until: datetime | None) -> str:
+    return ARCHIVE + (f"{SEPARATOR}until {format_minute(until)}" if until else BEING_DELETED)
+
+
+def _name_of(entry: str) -> str:
+    return entry.partition(SEPARATOR)[0]
+
+
+def _iso(at: datetime | None) -> str | None:
+    return at and at.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")

@@ -12,6 +12,7 @@ from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from common.errors import Conflict, NotFound
+from provisioning import policy
 from provisioning.backends.base import FoundCluster
 from provisioning.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
 from provisioning.errors import Unmanaged
@@ -32,8 +33,21 @@ NEW_CLUSTER_GRACE = timedelta(minutes=2)
 # The delay between checks of a removal that is making progress.
 PROGRESS_POLL_INTERVAL = timedelta(seconds=5)
 
-# The text that inventories report for backups. It is also stored in orphan rows, so it must not change.
+# An adopted cluster's retention comes from its manifest and may be too short. Its owner gets time to correct it.
+FIRST_CLEANUP_AFTER_ADOPTION = timedelta(days=1)
+
+IN_PROGRESS = "Removal is in progress."
+
+# The reason of an entry that an inventory made. It is stored in orphan rows, so it must not change.
+FOUND_REASON = "These resources were found in the region but belong to no known cluster."
+
+# The text that inventories report for backups and archives. It is also stored in orphan rows, so it must not change.
 IN_STORE = "Backups in the region's store."
+
+
+def request_cleanup(cluster_id: UUID) -> None:
+    """Make the cleanup of a cluster's folder in the store due. It locks the row: call it before changing backups."""
+    Cluster.objects.filter(pk=cluster_id).update(cleanup_due_at=Now())
 
 
 def record_force_delete(row: Cluster, *, by: str) -> None:
@@ -66,6 +80,8 @@ def queue_backup_removal(backup: Backup, message: str = "") -> None:
         error_message=message,
         attempts=1 if message else 0,
     )
+    if message and backup.cluster.deleted_at is not None:
+        request_cleanup(backup.cluster_id)  # to show the error in the deletion report
 
 
 def _schedule_removal(
@@ -149,7 +165,7 @@ def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
             cluster_id,
             organization_id=_known_organization_id(item.manifest),
             state=OrphanState.FOUND.value,
-            reason="These resources were found in the region but belong to no known cluster.",
+            reason=FOUND_REASON,
             **content,
         )
     vanished = Orphan.objects.filter(pk__in=[entry.pk for key, entry in entries.items() if key not in found])
@@ -171,16 +187,37 @@ def has_former_engine(entry: Orphan) -> bool:
 
 
 def _with_known_backups(cluster_ids: Iterable[UUID]) -> set[UUID]:
-    """Return the ids of those clusters that have a stored backup or one being removed. Two queries."""
+    """Return the ids of those clusters whose folder in the store is accounted for. Three queries.
+
+    They are live, or have a backup, an archive, or a removal or cleanup that has not finished.
+    """
     ids = list(cluster_ids)
     kept = Backup.objects.filter(cluster__in=ids).exclude(state=BackupState.REMOVED)
     removing = Orphan.objects.filter(kind=OrphanKind.BACKUP, cluster_id__in=ids, ended_at=None)
-    return {*kept.values_list("cluster_id", flat=True), *removing.values_list("cluster_id", flat=True)}
+    in_use = Q(deleted_at=None) | Q(archive_days__gt=0) | Q(cleanup_due_at__isnull=False)
+    return {
+        *kept.values_list("cluster_id", flat=True),
+        *removing.values_list("cluster_id", flat=True),
+        *Cluster.objects.filter(in_use, pk__in=ids).values_list("pk", flat=True),
+    }
 
 
 def has_unknown_backups(entry: Orphan) -> bool:
-    """Return whether an orphan has backups with unknown numbers. A backup can only be removed by its number."""
-    return IN_STORE in entry.found and not _with_known_backups([entry.cluster_id])
+    """Return whether deleting this orphan also deletes its folder in the store: backups and archive that no row names.
+
+    Only an operator may decide that. What a forced deletion leaves in the store gets an entry of its own.
+    """
+    is_found = entry.kind == OrphanKind.CLUSTER and entry.reason == FOUND_REASON
+    return is_found and IN_STORE in entry.found and not _with_known_backups([entry.cluster_id])
+
+
+def region_of_adoptable(entry: Orphan) -> str | None:
+    """Return another region in which this orphan has more than backups and may still be adopted, or None.
+
+    All regions share the store, so each lists an unknown cluster's backups.
+    """
+    others = Orphan.objects.filter(kind=OrphanKind.CLUSTER, cluster_id=entry.cluster_id, state=OrphanState.FOUND)
+    return next((other.region_id for other in others if set(other.found) - {IN_STORE}), None)
 
 
 def _open_entries(region: Region, kind: OrphanKind) -> list[Orphan]:
@@ -208,6 +245,7 @@ def claim_due(limit: int, *, ttl: timedelta, excluded_regions: Collection[str] =
 @transaction.atomic
 def record_removed(entry: Orphan) -> None:
     """Close an entry after the region has confirmed its removal."""
+    request_cleanup(entry.cluster_id)
     if entry.kind == OrphanKind.BACKUP:
         removed = Backup.objects.filter(cluster=entry.cluster_id, number=int(entry.reference))
         removed.filter(state=BackupState.REMOVING).update(state=BackupState.REMOVED)
@@ -224,8 +262,7 @@ def record_removal_failure(entry: Orphan, message: str) -> None:
 
 def record_removal_progress(entry: Orphan) -> None:
     """Record a partial removal, and schedule the next check soon."""
-    message = "Removal is in progress."
-    Orphan.objects.filter(pk=entry.pk).update(due_at=Now() + PROGRESS_POLL_INTERVAL, error_message=message)
+    Orphan.objects.filter(pk=entry.pk).update(due_at=Now() + PROGRESS_POLL_INTERVAL, error_message=IN_PROGRESS)
 
 
 def _backoff(attempts: int) -> timedelta:
@@ -261,6 +298,7 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
     row.audience = tenancy.open_audience(
         organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
     )
+    row.cleanup_due_at = Now() + FIRST_CLEANUP_AFTER_ADOPTION if row.archive_days else None
     row.save(force_insert=True)
     if row.data_source is not None and row.data_source._state.adding:
         row.data_source.save(force_insert=True)
@@ -316,6 +354,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
             timeline=int(manifest["data_epoch"]),
             spec_generation=int(manifest.get("spec_generation", 0)) + 1,
             fencing_token=int(manifest.get("epoch", 0)) + 1,
+            archive_days=min(max(int(manifest.get("archive_days", 0)), 0), policy.MAX_ARCHIVE_DAYS),
             was_healthy=True,
             lifecycle=_adopted_lifecycle(manifest),
             pause_reason=PauseReason.STALE_DATABASE.value,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Protocol
 
 # Keeps each backend call short.
@@ -17,6 +18,7 @@ class Version:
     key: str
     version_id: str | None = None
     is_delete_marker: bool = False
+    modified_at: datetime | None = None
 
 
 class Bucket(Protocol):

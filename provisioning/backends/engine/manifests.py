@@ -31,7 +31,6 @@ CHAIN = re.compile(_CHAIN)
 DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 POINT_KEY = re.compile(rf"[^/]+/points/({DAY.pattern})/([0-9]{{6}}\.[0-9]{{3}})_({_CHAIN})\.json")
 SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN})/([0-9]{{6}})-[0-9a-f]{{16}}-[0-9a-f]{{16}}\.tar\.gz")
-BACKUP_KEY = re.compile(r"[^/]+/[0-9]{1,5}/([0-9]{1,18})/.+")
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}")
 COUNTED = ("instances", "jobs", "timers", "subscriptions", "incidents", "processes")
 
@@ -94,12 +93,6 @@ def parse_segment(key: str) -> tuple[str, int] | None:
     """Return the chain and number of the segment with this key, or None if the key is not that of a segment."""
     match = SEGMENT_KEY.fullmatch(key)
     return (match[1], int(match[2])) if match and chain_began_at(match[1]) else None
-
-
-def parse_backup_number(key: str) -> int | None:
-    """Return the number of the backup whose folder holds this key, or None if it is in no backup's folder."""
-    match = BACKUP_KEY.fullmatch(key)
-    return int(match[1]) if match else None
 
 
 def chain_began_at(chain: str) -> datetime | None:

@@ -101,7 +101,11 @@ class StoreClient:
 
     def cluster_ids(self) -> set[UUID]:
         """Return the ids of the clusters that have anything in the store. Takes one request per thousand clusters."""
-        return {cluster_id for name in self.folders("", with_versions=True) if (cluster_id := parse_id(name))}
+        try:
+            names = self.folders("", with_versions=True)
+        except Permanent:  # the key may not list versions; deletions report that
+            names = self.folders("")
+        return {cluster_id for name in names if (cluster_id := parse_id(name))}
 
     def remove(self, backup: BackupRef) -> bool:
         """Delete up to `MAX_REMOVALS` objects in a backup's folders. Return True if none is left.
@@ -123,7 +127,7 @@ class StoreClient:
         """See `Bucket`."""
         for entry in self._list(prefix, recursive=True, with_versions=self._lists_versions):
             version_id = (entry.version_id or "null") if self._lists_versions else None
-            yield Version(entry.object_name or "", version_id, entry.is_delete_marker)
+            yield Version(entry.object_name or "", version_id, entry.is_delete_marker, entry.last_modified)
 
     def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
         """See `Bucket`."""

@@ -11,11 +11,18 @@ from typing import Any
 
 from django.conf import settings
 from django.core.management.base import BaseCommand
-from django.db import close_old_connections
+from django.db import close_old_connections, connection
 
 from common import pulse
-from provisioning.periodic import DuePoller, clean_up_regions, publish_keys, sync_region_records, take_inventories
-from provisioning.services import schedules
+from provisioning.periodic import (
+    DuePoller,
+    clean_up_regions,
+    clean_up_store,
+    publish_keys,
+    sync_region_records,
+    take_inventories,
+)
+from provisioning.services import schedules, store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
@@ -28,6 +35,7 @@ MAIL_EVERY_SECONDS = 5.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
+STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 RETENTION_EVERY_SECONDS = 300.0
@@ -52,6 +60,7 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, tenancy.send_overdue_mail),
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
+            (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
@@ -70,6 +79,27 @@ class Command(BaseCommand):
                     # Also after a failure: restarting this process would not fix a database or region outage.
                     pulse.write_heartbeat(settings.PULSE_FILE)
             stop.wait(TICK_SECONDS)
+
+
+class BackgroundTask:
+    """A periodic task that may take long. It runs in a thread with its own connection, one run at a time."""
+
+    def __init__(self, task: Callable[[], object], *, is_due: Callable[[], bool]) -> None:
+        self._task, self._is_due = task, is_due
+        self._thread: threading.Thread | None = None
+
+    def __call__(self) -> None:
+        """Start a run, unless one is in progress or there is nothing to do."""
+        if (self._thread is None or not self._thread.is_alive()) and self._is_due():
+            # A daemon, because its work is claimed in the database and may be cut off at any point.
+            self._thread = threading.Thread(target=self._run, name="background-task", daemon=True)
+            self._thread.start()
+
+    def _run(self) -> None:
+        try:
+            _run_task(self._task)
+        finally:
+            connection.close()
 
 
 def _run_task(task: Callable[[], object]) -> None:
