@@ -33,9 +33,6 @@ NEW_CLUSTER_GRACE = timedelta(minutes=2)
 # The delay between checks of a removal that is making progress.
 PROGRESS_POLL_INTERVAL = timedelta(seconds=5)
 
-# An adopted cluster's retention comes from its manifest and may be too short. Its owner gets time to correct it.
-FIRST_CLEANUP_AFTER_ADOPTION = timedelta(days=1)
-
 IN_PROGRESS = "Removal is in progress."
 
 # The reason of an entry that an inventory made. It is stored in orphan rows, so it must not change.
@@ -298,7 +295,7 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
     row.audience = tenancy.open_audience(
         organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
     )
-    row.cleanup_due_at = Now() + FIRST_CLEANUP_AFTER_ADOPTION if row.archive_days else None
+    row.cleanup_due_at = Now() if row.archive_days else None
     row.save(force_insert=True)
     if row.data_source is not None and row.data_source._state.adding:
         row.data_source.save(force_insert=True)
@@ -354,7 +351,8 @@ def _build_cluster(entry: Orphan) -> Cluster:
             timeline=int(manifest["data_epoch"]),
             spec_generation=int(manifest.get("spec_generation", 0)) + 1,
             fencing_token=int(manifest.get("epoch", 0)) + 1,
-            archive_days=min(max(int(manifest.get("archive_days", 0)), 0), policy.MAX_ARCHIVE_DAYS),
+            # The owner may have raised the days since the manifest was written, and too few would delete points.
+            archive_days=policy.MAX_ARCHIVE_DAYS if int(manifest.get("archive_days", 0)) else 0,
             was_healthy=True,
             lifecycle=_adopted_lifecycle(manifest),
             pause_reason=PauseReason.STALE_DATABASE.value,

@@ -18,8 +18,8 @@ from django.db.models.functions import Now
 from provisioning.backends.engine.cleanup import CleanupPlan
 from provisioning.backends.engine.expiry import RETENTION_MARGIN, ExpiryRules
 from provisioning.backends.engine.manifests import EPOCH
-from provisioning.conditions import from_json, is_true
-from provisioning.enums import OPEN_STATES, BackupState, ConditionType, OperationKind, OrphanKind, OrphanState
+from provisioning.conditions import from_json
+from provisioning.enums import OPEN_STATES, BackupState, ConditionType, OperationKind, OrphanKind, OrphanState, is_true
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
 from provisioning.services import deletion_reports, orphans, stale_database
 from provisioning.spec import can_archive

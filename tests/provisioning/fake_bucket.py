@@ -21,6 +21,7 @@ class FakeBucket:
     """A bucket without versioning. It counts requests as S3 would, and calls `on_request` before each."""
 
     objects: dict[str, bytes] = field(default_factory=dict)
+    modified_at: dict[str, datetime] = field(default_factory=dict)
     on_request: Callable[[], None] = lambda: None
     requests: int = 0
 
@@ -32,7 +33,7 @@ class FakeBucket:
             yield key
 
     def versions(self, prefix: str) -> Iterator[Version]:
-        return map(Version, self.keys(prefix))
+        return (Version(key, modified_at=self.modified_at.get(key)) for key in self.keys(prefix))
 
     def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
         self._request()
@@ -45,7 +46,7 @@ class FakeBucket:
 
     def write(self, key: str, content: bytes) -> None:
         self._request()
-        self.objects[key] = content
+        self.objects[key], self.modified_at[key] = content, datetime.now(UTC)
 
     def delete(self, versions: Sequence[Version]) -> None:
         if versions:
@@ -117,3 +118,15 @@ def write_point(
     )
     bucket.write(key, content)
     return key
+
+
+def long_archive(cluster_id: UUID, until: datetime, *, days: int, chain_minutes: int = 1440) -> FakeBucket:
+    """Return a bucket with a point and a segment for every minute."""
+    bucket, first = FakeBucket(), until - timedelta(days=days)
+    for number in range(days * 1440 + 1):
+        at, segment = first + timedelta(minutes=number), number % chain_minutes
+        since = at - timedelta(minutes=segment + 1)
+        chain = chain_of(since)
+        bucket.objects[segment_key(cluster_id, chain, segment)] = b"log"
+        bucket.objects[point_key(cluster_id, at, chain)] = manifest_of(at, since=since, segments=segment + 1, counts=[])
+    return bucket

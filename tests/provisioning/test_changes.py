@@ -710,11 +710,15 @@ def test_backups_outlive_their_cluster_unless_it_is_purged(
     assert (kept.state, purged.state) == (BackupState.COMPLETED, BackupState.REMOVING)
     names = [f"Backup {backup.number} of {backup.created_at:%Y-%m-%d %H:%M} UTC" for backup in (kept, purged)]
     assert deletion_report_of(healthy) == {"removed": ["Node 0"], "kept": [names[0]]}
-    assert deletion_report_of(three_nodes) == {"removed": ["Node 0", "Node 1", "Node 2", names[1]], "kept": []}
+    assert deletion_report_of(three_nodes) == {
+        "removed": ["Node 0", "Node 1", "Node 2"],
+        "kept": [f"{names[1]}, being deleted"],
+    }
 
 
 def deletion_report_of(cluster: Cluster) -> object:
-    return cluster.operations.get(kind=OperationKind.DELETE).deletion_report
+    report = cluster.operations.get(kind=OperationKind.DELETE).deletion_report
+    return report and {key: report[key] for key in ("removed", "kept")}
 
 
 def test_deletion_report_is_written_once_before_the_removal(

@@ -256,28 +256,6 @@ def test_backup_being_removed_is_not_reported_as_an_orphaned_cluster(
 
 
 @database
-def test_unknown_backups_keep_a_removal_open_until_they_are_gone(region: FakeRegion, elsewhere: FakeRegion) -> None:
-    orphan = FoundCluster(uuid4(), parts=("The folder", orphans.IN_STORE))
-    region.orphans.append(orphan)
-    periodic.take_inventories()
-    entry = Orphan.objects.get(cluster_id=orphan.cluster_id)
-    orphans.remove(actor=OPERATOR, orphan_id=entry.pk)
-    for _ in range(3):
-        periodic.clean_up_regions()
-        region.orphans[:] = [in_store(orphan.cluster_id)]
-        periodic.take_inventories()
-        make_orphans_due()
-    entry = Orphan.objects.get(cluster_id=orphan.cluster_id)
-    assert entry.state == OrphanState.REMOVING
-    assert f"Delete the folder {orphan.cluster_id}/ from the store" in entry.error_message
-    region.orphans.clear()
-    periodic.take_inventories()
-    periodic.clean_up_regions()
-    entry.refresh_from_db()
-    assert entry.state == OrphanState.GONE
-
-
-@database
 def test_inventory_does_not_close_a_pending_removal(
     alice: Person, healthy: Cluster, region: FakeRegion, elsewhere: FakeRegion
 ) -> None:

@@ -1,0 +1,175 @@
+"""Reading an archive: its range, the restore point for a time, and pinning a time as a backup."""
+
+from __future__ import annotations
+
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta, timezone
+from traceback import format_exception
+from typing import Any
+from uuid import uuid4
+
+import pytest
+
+from common.errors import Temporary
+from provisioning.backends.engine import archive as archive_module
+from provisioning.backends.engine.archive import Archive, ArchiveRange, DamagedManifest, NearestTimes, RestorePoint
+from provisioning.backends.engine.store import BackupStore, StoreClient
+from tests.provisioning.fake_bucket import FakeBucket, chain_of, long_archive, manifest_of, point_key, write_point
+
+CLUSTER = uuid4()
+START = datetime(2026, 12, 24, 23, 0, tzinfo=UTC)
+LONG_AGO = START - timedelta(days=30)
+SECRET = "card 4111"
+
+
+def minute(number: float) -> datetime:
+    return START + timedelta(minutes=number)
+
+
+@pytest.fixture
+def bucket() -> FakeBucket:
+    """Minutes 0 to 70 cross midnight. After a gap of days, minutes 5000 to 5010 follow."""
+    bucket = FakeBucket()
+    counts = [(minute(1), {"instances": 1}), (minute(5), {"instances": 5, "jobs": 2}), (minute(65), {"instances": 65})]
+    write_point(bucket, CLUSTER, minute(10), since=minute(0), counts=counts[:2])
+    write_point(bucket, CLUSTER, minute(70), since=minute(0), counts=counts)
+    write_point(bucket, CLUSTER, minute(5010), since=minute(5000), release="1.2.1", partitions=3, counts=[])
+    bucket.objects[f"{CLUSTER}/points/2026-12-24/notes.txt"] = b""
+    bucket.objects[f"{CLUSTER}/points/2026-13-45/000000.000_{chain_of(START)}.json"] = b""
+    return bucket
+
+
+def find(bucket: FakeBucket, at: datetime, not_before: datetime = LONG_AGO) -> Any:
+    return Archive(bucket, CLUSTER).find(at, not_before=not_before)
+
+
+@pytest.mark.parametrize(
+    ("not_before", "earliest"), [(-100, 0), (7, 7), (70, 70), (71, 5000), (5010, 5010), (5011, None)]
+)
+def test_the_range_begins_with_the_archive_or_the_retention(bucket, not_before, earliest):
+    found = Archive(bucket, CLUSTER).range(not_before=minute(not_before))
+    assert found == (None if earliest is None else ArchiveRange(minute(earliest), minute(5010)))
+
+
+@pytest.mark.parametrize(("at", "instances"), [(0, 1), (1, 1), (4.9, 1), (5, 5), (10, 5), (11, 5), (65, 65), (70, 65)])
+def test_a_time_has_the_counts_of_the_last_entry_before_it(bucket, at, instances):
+    point = find(bucket, minute(at).astimezone(timezone(timedelta(hours=-9))))
+    assert (point.at, point.release, point.partitions, point.counts.instances) == (minute(at), "1.2.0", 1, instances)
+    assert "instances" not in repr(point)
+
+
+def test_a_point_gives_the_layout_of_its_time(bucket):
+    point = find(bucket, minute(5000))
+    assert (point.release, point.partitions, point.counts) == ("1.2.1", 3, None)
+
+
+@pytest.mark.parametrize(
+    ("at", "not_before", "before", "after"),
+    [
+        (-1, -100, None, 0),
+        (3, 7, None, 7),
+        (71, -100, 70, 5000),
+        (4999, -100, 70, 5000),
+        (4999, 71, None, 5000),
+        (5011, -100, 5010, None),
+        (6000, 5011, None, None),
+    ],
+)
+def test_a_time_without_a_point_gives_the_nearest_that_have_one(bucket, at, not_before, before, after):
+    nearest = [None if number is None else minute(number) for number in (before, after)]
+    assert find(bucket, minute(at), minute(not_before)) == NearestTimes(*nearest)
+    assert all(isinstance(find(bucket, time, minute(not_before)), RestorePoint) for time in nearest if time)
+
+
+def test_an_archive_of_50000_points_takes_few_requests():
+    bucket = long_archive(CLUSTER, START, days=35)
+    assert sum("/points/" in key for key in bucket.objects) > 50_000
+    reader = Archive(bucket, CLUSTER)
+    not_before = START - timedelta(days=34)
+    assert reader.range(not_before=not_before) == ArchiveRange(not_before, START)
+    assert bucket.requests <= 6
+    bucket.requests = 0
+    assert isinstance(reader.find(START - timedelta(days=17, seconds=20), not_before=not_before), RestorePoint)
+    assert bucket.requests <= 4
+
+
+def changed(**members: Any) -> bytes:
+    return json.dumps(json.loads(manifest_of(minute(10), since=minute(0))) | members).encode()
+
+
+ARCHIVE = json.loads(changed())["archive"]
+COUNTS = json.loads(changed())["counts"][0]
+DAMAGE = {
+    "not JSON": (SECRET.encode(), "is not JSON"),
+    "not text": (b"\xff\xfe\xfd" + SECRET.encode(), "is not JSON"),
+    "nested": (b"[" * 100_000, "is not JSON"),
+    "a list": (json.dumps([SECRET]).encode(), "`format` is missing"),
+    "large": (changed(padding=" " * 2**20), "larger than 1 MiB"),
+    "later format": (changed(format=4), "format 4 is unknown"),
+    "earlier format": (b'{"format": 2}', "does not match its name"),
+    "release": (changed(release=SECRET), "`release` is missing or invalid"),
+    "time": (changed(taken_at=10**30), "`taken_at` is out of range"),
+    "other time": (changed(taken_at=5), "does not match its name"),
+    "chain": (changed(archive=ARCHIVE | {"chain": SECRET}), "`chain` is missing or invalid"),
+    "since": (changed(archive=ARCHIVE | {"since": 10**14}), "begins after it ends"),
+    "no segment": (changed(archive=ARCHIVE | {"segments": 0}), "names no segment"),
+    "text count": (changed(counts=[COUNTS | {"jobs": SECRET}]), "`jobs` is missing or invalid"),
+    "true count": (changed(counts=[COUNTS | {"jobs": True}]), "`jobs` is missing or invalid"),
+    "negative count": (changed(counts=[COUNTS | {"jobs": -1}]), "`jobs` is out of range"),
+}
+
+
+@pytest.mark.parametrize(("content", "problem"), DAMAGE.values(), ids=DAMAGE)
+def test_a_damaged_point_is_named_and_never_quoted(bucket, content, problem):
+    bucket.objects[point_key(CLUSTER, minute(10), chain_of(START))] = content
+    with pytest.raises(DamagedManifest, match=f"restore point of 2026-12-24 23:10:00 UTC .*{problem}") as caught:
+        find(bucket, minute(3))
+    assert "4111" not in "".join(format_exception(caught.value)) + caught.value.internal
+    assert caught.value.__context__ is None
+    found = Archive(bucket, CLUSTER).range(not_before=LONG_AGO)
+    assert found is not None
+    assert isinstance(find(bucket, found.earliest), RestorePoint), "the rest of the archive is still offered"
+
+
+def test_a_hanging_store_occupies_only_two_threads(bucket, monkeypatch):
+    monkeypatch.setattr(archive_module, "READER_WAIT_SECONDS", 0.01)
+    entered, answer = threading.Semaphore(0), threading.Event()
+
+    def hang() -> None:
+        entered.release()
+        answer.wait(60)
+
+    bucket.on_request = hang
+    with ThreadPoolExecutor() as pool:
+        hanging = [pool.submit(find, bucket, minute(3)) for _ in range(2)]
+        assert all(entered.acquire(timeout=60) for _ in hanging)
+        with pytest.raises(Temporary, match="responding slowly"):
+            find(bucket, minute(3))
+        answer.set()
+    assert hanging[0].result() == find(bucket, minute(3))
+
+
+def test_a_time_is_found_and_pinned_on_a_real_store(backup_store: BackupStore, open_folder):
+    store, cluster_id, midnight = StoreClient(backup_store), uuid4(), minute(60)
+    # More than a page, written latest first: some stores list by the time of writing.
+    for number in range(1200, 0, -1):
+        at = midnight + timedelta(minutes=number)
+        path = open_folder / "store" / backup_store.bucket / point_key(cluster_id, at, chain_of(START))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(manifest_of(at, since=START))
+    reader = Archive(store, cluster_id)
+    assert reader.range(not_before=LONG_AGO) == ArchiveRange(START, minute(1260))
+    assert Archive(store, uuid4()).range(not_before=LONG_AGO) is None
+
+    point = reader.find(minute(1200.5), not_before=LONG_AGO)
+    assert isinstance(point, RestorePoint)
+    reader.pin(point, 77)
+
+    pinned = store.read(f"{cluster_id}/1/77/manifest.json", max_bytes=10_000) or b""
+    until = int(minute(1200.5).timestamp() * 1000)
+    assert json.loads(pinned) == json.loads(manifest_of(minute(1201), since=START)) | {"until": until}
+    store.delete([version for version in store.versions(f"{cluster_id}/points/") if version.key == point.source.key])
+    with pytest.raises(Temporary, match="no longer has the restore point"):
+        reader.pin(point, 78)
