@@ -137,6 +137,8 @@ backupStore:
   pathStyle: true
   # Secret with access-key and secret-key.
   existingSecret: flowplane-backup-store
+  # A Secret with the same entries for web, which needs fewer rights (docs/connections.md). Defaults to existingSecret.
+  webSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
 
 web:
