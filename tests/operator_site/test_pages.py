@@ -408,3 +408,11 @@ def test_a_clusters_page_shows_its_former_engine(site: WebClient, cluster: Clust
     text = site.get(reverse("admin:provisioning_cluster_change", args=[cluster.pk])).text
     assert "<th>Running</th><td>yes</td>" in text
     assert "Volume data-broker-0" in text
+
+
+def test_clusters_can_be_filtered_by_point_in_time_recovery(site: WebClient, cluster: Cluster) -> None:
+    Cluster.objects.filter(pk=cluster.pk).update(archive_days=7, cleanup_error="The store refused to delete.")
+    address = reverse("admin:provisioning_cluster_changelist")
+    for value, is_listed in (("on", True), ("off", False)):
+        assert (str(cluster.pk) in site.get(address, {"archive": value}).content.decode()) == is_listed
+    assert "The store refused to delete." in page(site, "provisioning_cluster_change", cluster.pk)

@@ -105,7 +105,8 @@ def test_deletion_reports_what_it_removed(api: Api, alice: Person, cluster: Clus
     assert deletion["receipt"] is None
     reconcile_until_idle(cluster)
     ended = client.get(f"/api/v1/operations/{deletion['id']}").json()
-    assert (ended["state"], ended["receipt"]) == ("succeeded", {"removed": ["Node 0"], "kept": []})
+    store = {"archive_kept_until": None, "store_emptied_at": None, "store_error": ""}
+    assert (ended["state"], ended["receipt"]) == ("succeeded", {"removed": ["Node 0"], "kept": [], **store})
 
 
 def test_a_protected_cluster_is_not_deleted(api: Api, alice: Person, cluster: Cluster) -> None:
