@@ -7,7 +7,6 @@ import logging
 import secrets
 import time
 from contextlib import suppress
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
@@ -19,12 +18,13 @@ from flowplane_engine.cluster.identity import ClusterIdentity
 from flowplane_engine.cluster.leadership import Leadership
 from flowplane_engine.cluster.log_server import ClusterLogServer
 from flowplane_engine.cluster.replica import ClusterReplica
+from flowplane_engine.cluster.salvage import salvage_logs
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import NotLeader
-from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
+from flowplane_engine.node.management import HttpResponse
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.node.problems import Problem
 
@@ -283,25 +283,7 @@ class ClusterNode(Node):
                 await log.delete_before(unneeded + 1)
 
     async def _salvage(self, _: Query) -> HttpResponse:
-        """Continue each log that has lost records from this node's kept state, unless another node's goes further."""
-        kept = {it.id: it.kept.position for it in self.replicas.values() if it.kept.position is not None}
-        if not kept:
-            return json_response({"error": "nothing_lost"}, HTTPStatus.CONFLICT)
-        salvaged, better = [], None
-        for partition, position in kept.items():
-            others = self._peers.alive.values()
-            if further := [it for it in others if (it.replicas[partition].kept_position or 0) > position]:
-                better = further[0].node_id
-                continue
-            try:
-                await self.replicas[partition].kept.salvage(self._leadership.highest_position(partition))
-            except (LogUnavailable, OSError):
-                return NOT_READY
-            salvaged.append(partition)
-        if better is not None:
-            content = {"error": "another_node_keeps_more", "node_id": better, "partitions": salvaged}
-            return json_response(content, HTTPStatus.CONFLICT)
-        return json_response({"partitions": salvaged})
+        return await salvage_logs(self.replicas, list(self._peers.alive.values()), self._leadership)
 
 
 def _news_in(node: Heartbeat) -> list[int]:

@@ -12,20 +12,21 @@ SECRET = "the-secret-of-the-tests-with-enough-characters"
 
 
 class Cluster(Client):
-    """Three log nodes and any further ones, on free ports."""
+    """Three or five log nodes and any further ones, on free ports."""
 
-    def __init__(self, folder, *options, partitions=3, program=()):
+    def __init__(self, folder, *options, partitions=3, replicas=3, program=()):
         self.folder, self.options, self.partitions = folder, options, partitions
         super().__init__({})
         self._program = program
+        self._replicas = replicas
         self._stack = ExitStack()
-        addresses = [self._reserve_address() for _ in range(6)]
-        self.layout = ("--partitions", str(partitions), "--log-servers", ",".join(addresses[:3]))
-        self.layout += ("--log-routes", ",".join(addresses[3:]))
+        addresses = [self._reserve_address() for _ in range(2 * replicas)]
+        self.layout = ("--partitions", str(partitions), "--log-servers", ",".join(addresses[:replicas]))
+        self.layout += ("--log-routes", ",".join(addresses[replicas:]))
 
     def __enter__(self):
         try:
-            self.start(0, 1, 2, program=self._program)
+            self.start(*range(self._replicas), program=self._program)
         except BaseException:
             self._stack.close()
             raise

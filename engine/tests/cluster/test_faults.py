@@ -198,3 +198,19 @@ def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster):
         assert "snapshot_copied" in node.errors
 
     assert cluster.wait_for_jobs("pay", keys)
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(900)
+def test_five_log_servers_outlive_two_machines(tmp_path):
+    with Cluster(tmp_path, replicas=5) as cluster:
+        with (load := Load(cluster)).running():
+            load.advance()
+            leaders = cluster.leaders()
+            for node_id in (leaders[1], leaders[2]):
+                cluster.kill_machine(node_id)
+            load.advance(12)
+            cluster.start(leaders[1], leaders[2])
+            load.advance()
+
+        load.check()
