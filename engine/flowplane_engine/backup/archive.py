@@ -13,6 +13,7 @@ from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
 from flowplane_engine.backup.contents import MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
 from flowplane_engine.backup.location import Keys
 from flowplane_engine.files import sync_tree
+from flowplane_engine.node.clock import read_wall_ms
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from flowplane_engine.backup.location import Source
 
 _MAX_MANIFEST_BYTES: Final = 1024 * 1024
+# A manifest from further in the future had a wrong clock, and is not the newest.
+_MAX_CLOCK_DIFFERENCE_MS: Final = 60_000
 # Headers make a small segment larger than its files.
 _SEGMENT_OVERHEAD_BYTES: Final = 1024 * 1024
 # The download, plus the two snapshots that a restore creates from it.
@@ -42,7 +45,9 @@ class Archive:
     def find_newest(self, *, reads_content: bool) -> None:
         """Write the newest manifest into the folder, unless there is none or its chain is damaged."""
         try:
-            found = (next(self._read_manifests(keys), None) for keys in (self._newest_points(), self._newest_backups()))
+            latest = read_wall_ms() + _MAX_CLOCK_DIFFERENCE_MS
+            kinds = map(self._read_manifests, (self._newest_points(), self._newest_backups()))
+            found = (next((it for it in manifests if it.taken_at <= latest), None) for manifests in kinds)
             newest = max(filter(None, found), key=lambda manifest: manifest.taken_at, default=None)
             if newest is None or newest.archive is None:
                 return

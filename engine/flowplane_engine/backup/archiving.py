@@ -1,4 +1,8 @@
-"""Writes restore points at regular times, so that the cluster can be restored to any time between them."""
+"""Writes restore points at regular times, so that the cluster can be restored to any time between them.
+
+Their times are the system clock's. The engine's clock may stay ahead for a while, and a restore point from the future
+would later hide the right ones.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import logging
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.backup.outcome import TIMEOUT_SECONDS, run_transfer
+from flowplane_engine.node.clock import read_wall_ms
 
 if TYPE_CHECKING:
     from flowplane_engine.backup.contents import Reason
@@ -65,18 +70,18 @@ class Archiver:
             task.cancel()
         await asyncio.wait(tasks)
         if self._node.is_ready:
-            now = self._node.clock.read_ms()
+            now = read_wall_ms()
             self._writer.count(now)
             await self._write(now, _STOP_SECONDS)
 
     @property
     def _is_responsible(self) -> bool:
-        return self._node.is_ready and self._node.find_leader(1) == self._node.layout.node_id
+        return self._node.replicas[1].partition.is_leading
 
     async def _run(self) -> None:
         while not self._node.is_ready or self._node.find_leader(1) is None:
             await asyncio.sleep(_READY_POLL_SECONDS)
-        time = self._node.clock.read_ms()
+        time = read_wall_ms()
         while True:
             if self._is_responsible:
                 await self._archive(time)
@@ -84,11 +89,10 @@ class Archiver:
 
     async def _wait_for_interval(self) -> int:
         """Return the next multiple of the interval once it has come, or the time if the clock has jumped back."""
-        clock = self._node.clock
-        due = (clock.read_ms() // self._interval_ms + 1) * self._interval_ms
-        while 0 < (left := due - clock.read_ms()) <= self._interval_ms:
+        due = (read_wall_ms() // self._interval_ms + 1) * self._interval_ms
+        while 0 < (left := due - read_wall_ms()) <= self._interval_ms:
             await asyncio.sleep(left / 1000)
-        return min(due, clock.read_ms())
+        return min(due, read_wall_ms())
 
     async def _archive(self, time: int) -> None:
         positions = [replica.log.last_position for replica in self._node.replicas.values()]

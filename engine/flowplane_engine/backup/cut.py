@@ -20,20 +20,16 @@ if TYPE_CHECKING:
     from flowplane_engine.node.replay import Replay
 
 
-def read_batches(
-    records: Iterable[bytes], after: int, until: int | None = None, first_end: int = 0
-) -> Iterator[tuple[int, StoredBatch]]:
-    """Yield each batch with its position, and stop at the first one that is later than `until`.
-
-    Batches up to `first_end` count whatever their time, because other partitions' snapshots may depend on them.
-    """
+def read_batches(records: Iterable[bytes], after: int) -> Iterator[tuple[int, StoredBatch]]:
+    """Yield the batches in the records that follow a position, each with the position of its last record."""
     reader = RecordReader()
-    for position, record in enumerate(records, after + 1):
-        if (batch := reader.read(record)) is None:
-            continue
-        if until is not None and batch.time > until and position > first_end:
-            return
-        yield position, batch
+    read = ((position, reader.read(record)) for position, record in enumerate(records, after + 1))
+    return ((position, batch) for position, batch in read if batch is not None)
+
+
+def find_position(batches: Iterable[tuple[int, StoredBatch]], time: int) -> int:
+    """Return the position of the last batch up to a time, or 0. Earlier batches may be from a clock that was ahead."""
+    return max((position for position, batch in batches if batch.time <= time), default=0)
 
 
 def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterator[tuple[int, StoredBatch]]]) -> None:

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import logging
 import shutil
-import time
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
-from flowplane_engine.backup.cut import read_batches, replay_together
+from flowplane_engine.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.backup.location import Source
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.files import rename_durably
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.node.clock import read_wall_ms
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.new_log import SavedState, create_logs
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -23,8 +24,10 @@ from flowplane_engine.node.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
+    from flowplane_engine.node.records import StoredBatch
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.node.versions import DataVersions
 
@@ -136,17 +139,29 @@ def _read(folder: Path) -> dict[int, Replay]:
     try:
         manifest = Manifest.read(folder)
         for partition, content in manifest.partitions.items():
-            snapshot_name, log_name = file_names(partition)
-            replays[partition] = Replay(read_snapshot(folder / snapshot_name, content.snapshot_position))
-            records = frames.read_file(folder / log_name, content.snapshot_position, content.position)
-            first_end = manifest.archive.first_ends[partition - 1] if manifest.archive else 0
-            batches[partition] = read_batches(records, content.snapshot_position, manifest.until, first_end)
+            snapshot = read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
+            replays[partition], batches[partition] = Replay(snapshot), _select_batches(folder, manifest, partition)
         replay_together(replays, batches)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
     # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
-    age_ms = max(time.time_ns() // 1_000_000 - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
+    age_ms = max(read_wall_ms() - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
     for replay in replays.values():
         replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
     return replays
+
+
+def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:
+    """Return the batches that follow a partition's snapshot, up to the manifest's time if it has one."""
+    content = manifest.partitions[partition]
+
+    def read() -> Iterator[tuple[int, StoredBatch]]:
+        records = frames.read_file(folder / file_names(partition)[1], content.snapshot_position, content.position)
+        return read_batches(records, content.snapshot_position)
+
+    if manifest.until is None or manifest.archive is None:
+        return read()
+    # The first segment counts whatever its times, because the other partitions' snapshots may depend on it.
+    end = max(find_position(read(), manifest.until), manifest.archive.first_ends[partition - 1])
+    return takewhile(lambda found: found[0] <= end, read())

@@ -33,6 +33,7 @@ from flowplane_engine.backup.location import to_datetime
 from flowplane_engine.backup.transfer import Append, FindNewest, Transfer
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.node.clock import read_wall_ms
 from flowplane_engine.node.disk import FULL_BYTES
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.snapshotting import SnapshotFailed
@@ -69,14 +70,10 @@ class _Cut(NamedTuple):
 
 
 class BackupWriter:
-    """Writes one backup or restore point at a time.
-
-    Attributes:
-        newest: the manifest that this node has written last, unless a later attempt has failed.
-    """
+    """Writes one backup or restore point at a time."""
 
     def __init__(self, node: Node, versions: DataVersions, store: StoreSettings | None, *, writes_points: bool) -> None:
-        self.newest: Manifest | None = None
+        self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
         self._store = store
@@ -110,8 +107,12 @@ class BackupWriter:
         """Write a restore point for a time that has passed. Raises as `take_backup`."""
         async with self._writing:
             with self._explaining_errors():
-                previous = self.newest if self._is_newest_current else await self._find_newest(reads_content=False)
-                await self._write(previous, None, time)
+                # In a cluster, another node may have begun a new chain because this one is damaged.
+                known = None if self._node.layout.is_cluster else self._last_written
+                previous = known or await self._find_newest(reads_content=False)
+                # A backup that this call has waited for covers the time, and may have begun a chain after it.
+                if previous is None or not time <= previous.taken_at <= read_wall_ms():
+                    await self._write(previous, None, time)
 
     @contextmanager
     def _explaining_errors(self) -> Iterator[None]:
@@ -119,17 +120,11 @@ class BackupWriter:
             yield
         except BaseException as error:
             # The next attempt asks the store first, and so fails before it has exported anything.
-            self.newest = None
+            self._last_written = None
             if isinstance(error, _EXPORT_ERRORS):
                 reason = Reason.DISK_FULL if self._node.capacity.disk.is_low else Reason.NODE_FAILED
                 raise TransferFailed(reason) from error
             raise
-
-    @property
-    def _is_newest_current(self) -> bool:
-        """Whether no other node has archived anything since this one."""
-        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
-        return self.newest is not None and self.newest.ends == archived
 
     async def _find_newest(self, *, reads_content: bool) -> Manifest | None:
         with self._scratch_folder() as folder:
@@ -138,12 +133,13 @@ class BackupWriter:
 
     async def _write(self, previous: Manifest | None, number: int | None, time: int | None = None) -> None:
         node = self._node
-        if node.capacity.disk.free_bytes < 2 * sum(it.log.size for it in node.replicas.values()) + FULL_BYTES:
-            raise TransferFailed(Reason.DISK_FULL)
+        # The records are copied, and then packed.
+        if node.capacity.disk.free_bytes < 1.5 * sum(it.log.size for it in node.replicas.values()) + FULL_BYTES:
+            previous = None
         if previous is not None and not await self._can_continue(previous):
             logger.warning("archive_not_continued reason=the log was truncated or replaced since")
             previous = None
-        if previous is not None and not _is_outgrown(previous, node.clock.read_ms()):
+        if previous is not None and not _is_outgrown(previous, time or read_wall_ms()):
             cut = await self._cut_now() if time is None else _Cut(time, await node.find_each_end())
             # Without a hold on the log, it may be truncated meanwhile.
             with suppress(LogDamaged):
@@ -152,7 +148,7 @@ class BackupWriter:
         return await self._begin_chain(previous, number)
 
     async def _cut_now(self) -> _Cut:
-        time = self._node.clock.read_ms()
+        time = read_wall_ms()
         self.count(time)
         return _Cut(time, await self._node.find_ends())
 
@@ -173,13 +169,15 @@ class BackupWriter:
             for partition, position in starts.items():
                 self._node.replicas[partition].snapshots.link(position, folder / file_names(partition)[0])
             snapshot_size = sum(file.stat().st_size for file in folder.iterdir())
+            if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
+                raise TransferFailed(Reason.DISK_FULL)
             # Only after all snapshots, so that none of them is later than this moment.
             cut = await self._cut_now()
             name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
             chain = Chain(name, cut.time, snapshot_size, list(cut.ends.values()))
             contents = [PartitionContent(position, position) for position in starts.values()]
             manifest = await self._export(Manifest.begin(chain, contents), cut, folder)
-            if previous is not None and self._writes_points:
+            if previous is not None and self._writes_points and previous.taken_at < cut.time:
                 # The previous chain covers the time until this one begins.
                 with suppress(LogDamaged):
                     await self._continue_chain(previous, cut._replace(time=cut.time - 1), None)
@@ -211,7 +209,7 @@ class BackupWriter:
     async def _upload(self, manifest: Manifest, folder: Path, number: int | None) -> None:
         manifest.write(folder)
         await self._transfer(Append(number, self._writes_points), folder)
-        self.newest = Manifest.read(folder)
+        self._last_written = Manifest.read(folder)
         self._counts = [counts for counts in self._counts if counts.at > manifest.taken_at]
         for partition, position in manifest.ends.items():
             self._node.replicas[partition].snapshotting.record_archived(position)
@@ -236,7 +234,8 @@ def _is_outgrown(manifest: Manifest, now: int) -> bool:
     has_too_much_log = chain.size - chain.snapshot_size >= max(chain.snapshot_size, MIN_CHAIN_LOG_BYTES)
     # A manifest names one release, which must be able to read the whole chain.
     is_of_other_release = (manifest.release, manifest.format) != (__version__, BACKUP_FORMAT)
-    is_too_old = abs(now - chain.since) >= MAX_CHAIN_MS
+    # A clock that has jumped back ends a chain too.
+    is_too_old = not 0 <= now - chain.since < MAX_CHAIN_MS
     return has_too_much_log or is_of_other_release or is_too_old or chain.segments >= MAX_CHAIN_SEGMENTS
 
 

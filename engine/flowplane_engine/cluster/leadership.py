@@ -43,6 +43,11 @@ class Leadership:
         """Return the last record that any node knows to be archived."""
         return max(node.replicas[partition].archived_position for node in self._nodes)
 
+    @property
+    def is_log_server_short_of_disk(self) -> bool:
+        """Whether any node that stores the logs has too little space."""
+        return any(node.is_short_of_disk for node in self._nodes if node.node_id < self._layout.replicas)
+
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
         load, ranks = self._count_load(), {}

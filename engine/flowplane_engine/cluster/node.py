@@ -277,6 +277,7 @@ class ClusterNode(Node):
         may_create = self._creates_logs and self._is_settled and is_new and replica.id not in leadership.damaged
         await replica.watch.check(may_create=may_create)
         replica.snapshotting.record_archived(leadership.archived_position(replica.id))
+        replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk
         replica.count_snapshots()
         if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
             with suppress(LogUnavailable):

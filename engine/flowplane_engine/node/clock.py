@@ -16,7 +16,8 @@ TOLERANCE_MS = 1000
 _STEADY_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
-def _read_wall_ms() -> int:
+def read_wall_ms() -> int:
+    """Return the system clock's milliseconds since 1970."""
     return time.time_ns() // 1_000_000
 
 
@@ -38,7 +39,7 @@ class EngineClock:
     def read_ms(self) -> int:
         """Return the milliseconds since 1970."""
         # In this order: a pause between the two must not count twice.
-        wall, steady = _read_wall_ms(), _read_steady_ms()
+        wall, steady = read_wall_ms(), _read_steady_ms()
         self._last = max(wall, self._last + steady - self._read_at)
         self._read_at = steady
         if self._last - wall <= TOLERANCE_MS:
@@ -57,4 +58,4 @@ class EngineClock:
     @property
     def ahead_ms(self) -> int:
         """Return how far the engine's time is ahead of a system clock that moved backwards."""
-        return max(self.read_ms() - _read_wall_ms(), 0)
+        return max(self.read_ms() - read_wall_ms(), 0)

@@ -21,7 +21,7 @@ logger = logging.getLogger(__name__)
 
 # Replaying this much log takes about a second. The interval grows with the state, or snapshots would run constantly.
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
-# How much log waits for the archive, over all partitions. Beyond this, the archive gets a gap.
+# How much log may wait for the archive. Each partition has an equal share. Beyond this, the archive gets a gap.
 MAX_UNARCHIVED_BYTES: Final = 512 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
 _LOW_DISK_SECONDS: Final = 10.0
@@ -38,12 +38,14 @@ class Snapshotting:
     Attributes:
         archived_position: the last record that is known to be in the backup store.
         waits_for_archive: the log after that record is kept.
+        is_peer_short_of_disk: another log server has no room for that.
     """
 
     def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
         """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
         self.archived_position = 0
         self.waits_for_archive = False
+        self.is_peer_short_of_disk = False
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
@@ -62,12 +64,16 @@ class Snapshotting:
     def unneeded_position(self) -> int:
         """The position up to which neither this node nor the archive needs the log. Serving comes before archiving."""
         covered = self._snapshots.covered_position
-        is_too_large = self._log.size * len(self._disk.snapshot_bytes) > MAX_UNARCHIVED_BYTES
-        is_held = self.waits_for_archive and not is_too_large and not self._disk.is_low
-        if covered > self.archived_position and not is_held:
+        if covered > self.archived_position and not (self.waits_for_archive and self._has_room_to_wait):
             return covered
         # The last archived record shows that the log continues the archive.
         return min(covered, max(self.archived_position - 1, 0))
+
+    @property
+    def _has_room_to_wait(self) -> bool:
+        # Archiving needs room for a copy.
+        limit = min(MAX_UNARCHIVED_BYTES, self._disk.free_bytes // 2) // max(len(self._disk.snapshot_bytes), 1)
+        return self._log.size <= limit and not self._disk.is_low and not self.is_peer_short_of_disk
 
     def record_archived(self, position: int) -> None:
         """Note that the backup store has the log up to this record."""

@@ -1,12 +1,15 @@
 """A node archives its log, and can be restored to any time in it."""
 
 import json
+import time
 from datetime import UTC, datetime, timedelta, timezone
 from unittest.mock import ANY
 
 import pytest
+from flowplane_engine.backup.cut import find_position, read_batches
+from flowplane_engine.node.records import RecordWriter
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.backup.store import back_up, find_point, finish, note_time, restart
+from tests.backup.store import back_up, find_point, finish, note_time, progress, restart
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer
 from tests.node.process import NodeProcess
 
@@ -170,3 +173,30 @@ def test_an_idle_node_extends_its_archive_now_and_then_without_a_segment(tmp_pat
     *_, previous, last = prefix.points()
     assert last["taken_at"] - previous["taken_at"] >= 3000
     assert len(prefix.segments()) == 1
+
+
+def test_a_restore_point_that_has_waited_for_a_new_chain_does_not_hide_the_time_before(archiving, prefix, store):
+    node = archiving
+    node.wait_until(lambda: not node.status()["unarchived_records"])
+    segment = prefix.segments()[0]
+    prefix.write(segment, segment.read_bytes()[:-1] + b"!")
+    with store.frozen():
+        node.request("/backup?number=1", "POST")
+        node.create()
+        time.sleep(2)
+    node.wait_until(lambda: progress(node, "/backup?number=1") == "done")
+    node.create()
+    moment = note_time()
+    node.wait_until(lambda: find_point(prefix, moment))
+
+    assert all(point["archive"]["since"] <= point["taken_at"] for point in prefix.points())
+    assert find_point(prefix, moment)["archive"]["chain"] == prefix.manifest(1)["archive"]["chain"]
+
+
+def test_a_batch_from_a_clock_that_was_ahead_does_not_end_a_restore():
+    writer = RecordWriter(1)
+    records = [record for time_ms in (100, 9000, 200, 300) for record in writer.split(time_ms, [])]
+
+    positions = [find_position(read_batches(records, 10), time_ms) for time_ms in (99, 100, 250, 300)]
+
+    assert positions == [0, 11, 13, 14]
