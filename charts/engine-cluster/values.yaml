@@ -16,7 +16,7 @@ cluster:
   audience: ""
 
 release:
-  # Engine release, such as "1.1.0". A newer release copies the data before opening it, to allow a rollback.
+  # Engine release, such as "1.2.0". A newer release copies the data before opening it, to allow a rollback.
   version: ""
 
 image:
@@ -112,6 +112,9 @@ backupStore:
     # The store's addresses and port. Apart from DNS, this is the only egress allowed by default.
     cidr: ""
     port: 443
+
+# How often the engine copies its log to backupStore, for a restore to a point in time. 0 is off. Needs release 1.2.
+archiveIntervalSeconds: 0
 
 scheduling:
   # As in a pod's spec.

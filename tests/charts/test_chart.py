@@ -245,7 +245,7 @@ def test_pod_annotations_match_its_settings(rendered: dict[str, list[Object]]) -
     assert (env["DATA_EPOCH"], env["RESTORE_FROM"]) == ("2", "another-cluster/1790000000")
     assert pod["metadata"]["annotations"] == {
         "flowplane.dev/digest": "0123456789abcdef",
-        "flowplane.dev/release": "1.1.1",
+        "flowplane.dev/release": "1.2.1",
         "flowplane.dev/data-epoch": env["DATA_EPOCH"],
         "flowplane.dev/restore-from": env["RESTORE_FROM"],
     }
@@ -326,6 +326,12 @@ REFUSED: list[tuple[Values, str]] = [
     ({"image": {"repository": "camunda/zeebe"}}, "image.repository: camunda/zeebe is the former engine's image"),
     ({"image": {"repository": "mirror.example/camunda/zeebe"}}, "is the former engine's image"),
     ({"restoreFrom": "7", "dataEpoch": "1"}, "/restoreFrom"),
+    ({"archiveIntervalSeconds": -1}, "/archiveIntervalSeconds"),
+    ({"archiveIntervalSeconds": 60}, "archiveIntervalSeconds: needs a store"),
+    (
+        {"archiveIntervalSeconds": 60, "backupStore": STORE, "release": {"version": "1.1.0"}},
+        "release.version: 1.1.0 cannot archive its log",
+    ),
     ({"restoreFrom": "orders/7"}, "restoreFrom: raise dataEpoch"),
     ({"tls": {"key": ""}}, "tls: set existingSecret, or certificate and key."),
     ({"tokenKeys": {"jwks": ""}}, "tokenKeys: set jwks or existingConfigMap."),

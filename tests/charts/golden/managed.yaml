@@ -333,7 +333,7 @@ spec:
       annotations:
         flowplane.dev/data-epoch: '2'
         flowplane.dev/digest: 0123456789abcdef
-        flowplane.dev/release: 1.1.1
+        flowplane.dev/release: 1.2.1
         flowplane.dev/restore-from: another-cluster/1790000000
     spec:
       serviceAccountName: engine
@@ -358,11 +358,13 @@ spec:
         operator: Exists
       containers:
       - name: engine
-        image: registry.example/engine:1.1.1
+        image: registry.example/engine:1.2.1
         imagePullPolicy: IfNotPresent
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE
           value: gateway.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26500
+        - name: FLOWPLANE_ENGINE_ARCHIVE_INTERVAL
+          value: '60'
         - name: FLOWPLANE_ENGINE_AUDIENCE
           value: 0c0ffee0/1
         - name: FLOWPLANE_ENGINE_BACKUP_ADDRESSING
