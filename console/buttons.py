@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
 
 from django.urls import reverse
 
@@ -11,7 +13,7 @@ from common.errors import ControlPlaneError
 from provisioning import policy, selectors
 from provisioning.enums import OperationKind
 from provisioning.policy import BackupUse, Change, Control
-from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor
 
 _PRIMARY, _DANGER = "btn-primary", "btn-outline-danger"
@@ -78,6 +80,30 @@ def for_former_engine(detail: ClusterDetail, actor: Actor) -> list[Button]:
 def for_backups(detail: ClusterDetail, actor: Actor) -> list[Button]:
     """Return the button that backs up a cluster."""
     return _for_changes(_BACK_UP_BUTTON, detail, actor)
+
+
+def for_archive(detail: ClusterDetail, actor: Actor) -> list[Button]:
+    """Return the button that leads to the setting of point-in-time recovery."""
+    label = "Change or turn off" if detail.situation.is_archiving else "Turn on"
+    return _for_changes({Change.SET_ARCHIVE: ("act-archive", label, "cluster_archive", "")}, detail, actor)
+
+
+def for_point_in_time(point: PointInTime, actor: Actor) -> list[Button]:
+    """Return the buttons for a time that can be restored. A deleted cluster can only be copied."""
+    cluster_id, situation, change = point.source.row.pk, point.source.situation, Change.RESTORE_BACKUP
+    buttons = []
+    if policy.permission_for_backup(BackupUse.COPY) in actor.permissions:
+        buttons.append(Button("act-copy", "Create copy as of this time", copy_url(cluster_id, point.as_of), _PRIMARY))
+    if policy.permission_for_change(change) in actor.permissions and policy.is_change_relevant(change, situation):
+        url = reverse("console:time_restore", args=[cluster_id], query={"as_of": policy.format_instant(point.as_of)})
+        refusal = _message(policy.change_refusal(change, situation))
+        buttons.append(Button("act-restore", "Restore to this time", url, _DANGER, refusal))
+    return buttons
+
+
+def copy_url(cluster_id: UUID, as_of: datetime) -> str:
+    """Return the address of the form that creates a copy of a cluster as of a time."""
+    return reverse("console:cluster_new", query={"from_cluster": cluster_id, "as_of": policy.format_instant(as_of)})
 
 
 def _for_changes(table: dict[Change, tuple[str, str, str, str]], detail: ClusterDetail, actor: Actor) -> list[Button]:

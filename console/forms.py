@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
@@ -12,12 +13,15 @@ from console.labels import (
     ROLE_DESCRIPTIONS,
     STAGE_LABELS,
     format_day_interval,
+    format_days,
     format_hour_interval,
     format_layout,
     label_for,
 )
+from console.times import UnreadableTime, parse_time
+from provisioning import policy
 from provisioning.catalogue import version_order
-from provisioning.selectors import BackupDetail
+from provisioning.selectors import BackupDetail, PointInTime
 from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
@@ -45,8 +49,28 @@ class OrganizationForm(forms.Form):
     name = name_field("Organization name", "Your company or team. Visible to members. You can change it later.")
 
 
+@dataclass(frozen=True, slots=True)
+class CopySource:
+    """The data that a new cluster starts with. `hidden` has the form fields that name it."""
+
+    cluster: Any
+    release: str
+    partitions: int
+    hidden: dict[str, Any]
+
+    @classmethod
+    def of(cls, origin: BackupDetail | PointInTime) -> CopySource:
+        """Describe a backup or a point in time."""
+        if isinstance(origin, BackupDetail):
+            row = origin.row
+            return cls(row.cluster, row.release_id, row.partitions, {"from_backup": row.pk})
+        cluster = origin.source.row
+        hidden = {"from_cluster": cluster.pk, "as_of": policy.format_instant(origin.as_of)}
+        return cls(cluster, origin.release, origin.partitions, hidden)
+
+
 class ClusterForm(forms.Form):
-    """A new cluster. Choices come from the catalogue, limited to compatible ones when starting from a backup."""
+    """A new cluster. Choices come from the catalogue, limited to compatible ones when it is a copy."""
 
     name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
@@ -58,10 +82,12 @@ class ClusterForm(forms.Form):
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
+    from_cluster = forms.UUIDField(required=False, widget=forms.HiddenInput)
+    as_of = forms.CharField(required=False, widget=forms.HiddenInput)
 
-    def __init__(self, *args: Any, catalogue: Any, backup: BackupDetail | None = None, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, catalogue: Any, source: CopySource | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        compatible = _BackupFilter(backup)
+        compatible = _SourceFilter(source)
         self._set_choices("region", _region_choices(catalogue.regions))
         self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
@@ -100,35 +126,35 @@ class ClusterForm(forms.Form):
         field.initial = field.initial or (choices[0][0] if choices else None)
 
 
-class _BackupFilter:
-    """Selects the sizes and releases that are compatible with a backup. Without a backup, all available ones match."""
+class _SourceFilter:
+    """Selects the sizes and releases that are compatible with a copy's data. Without any, all available ones match."""
 
-    def __init__(self, backup: BackupDetail | None) -> None:
-        self._row = backup.row if backup else None
+    def __init__(self, source: CopySource | None) -> None:
+        self._source = source
 
     @property
     def initial(self) -> dict[str, Any]:
-        if self._row is None:
+        if self._source is None:
             return {}
-        source = self._row.cluster
+        original = self._source.cluster
         return {
-            "name": f"{source.name[: MAX_NAME_LENGTH - 5]} copy",
-            "stage": source.stage,
-            "plan_type": source.size_id,
-            "release": f"{source.channel_id}/{self._row.release_id}",
-            "region": source.region_id,
-            "from_backup": self._row.pk,
+            "name": f"{original.name[: MAX_NAME_LENGTH - 5]} copy",
+            "stage": original.stage,
+            "plan_type": original.size_id,
+            "release": f"{original.channel_id}/{self._source.release}",
+            "region": original.region_id,
+            **self._source.hidden,
         }
 
     def size(self, size: Any) -> bool:
-        return self._row is None or size.partitions == self._row.partitions
+        return self._source is None or size.partitions == self._source.partitions
 
     def release(self, release: Any) -> bool:
         readable = (release.version, *release.upgrades_from)
-        return release.is_offered and (self._row is None or self._row.release_id in readable)
+        return release.is_offered and (self._source is None or self._source.release in readable)
 
     def note(self, release: Any) -> str:
-        is_upgrade = self._row is not None and release.version != self._row.release_id
+        is_upgrade = self._source is not None and release.version != self._source.release
         return ", to test the upgrade" if is_upgrade else ""
 
 
@@ -160,7 +186,7 @@ def size_label(row: Any) -> str:
     return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{suffix}"
 
 
-def _release_choices(channels: Iterable[Any], compatible: _BackupFilter) -> Iterable[tuple[str, str]]:
+def _release_choices(channels: Iterable[Any], compatible: _SourceFilter) -> Iterable[tuple[str, str]]:
     """Yield channel and release as one choice: each channel's default first, then newest to oldest."""
     for position, channel in enumerate(channels):
         default = channel.default_release_id
@@ -205,7 +231,7 @@ class ChoiceForm(ConfirmForm):
         field = self.fields[self.choice_field]
         assert isinstance(field, forms.ChoiceField)
         self.choices = field.choices = list(choices)
-        field.initial = self.choices[0][0] if self.choices else None
+        field.initial = self.initial.get(self.choice_field, self.choices[0][0] if self.choices else None)
 
     def service_arguments(self) -> dict[str, Any]:
         """Return the service's extra arguments: the validated data, or the initial values of an unbound form."""
@@ -235,6 +261,48 @@ class UpgradeForm(ChoiceForm):
         initial=False,
         help_text="You need this backup to later create a cluster with the previous release and the current data.",
     )
+
+
+class ArchiveForm(ChoiceForm):
+    """Whether a cluster's log is archived, and for how many days."""
+
+    choice_field = "archive_days"
+    archive_days = forms.TypedChoiceField(
+        label="Keep the log for",
+        coerce=int,
+        help_text="Fewer days delete the older times permanently. Off deletes the whole archive. Backups are kept.",
+    )
+
+
+def archive_choices() -> list[tuple[str, str]]:
+    """Return the choices for the days of a log archive."""
+    days = range(1, policy.MAX_ARCHIVE_DAYS + 1)
+    return [("0", "Off (no point-in-time recovery)"), *((str(count), format_days(count)) for count in days)]
+
+
+class TimeForm(forms.Form):
+    """A point in time. It is a text field, because a browser's date control names no zone and takes no pasted time."""
+
+    at = forms.CharField(
+        label="Date and time (UTC)",
+        max_length=100,
+        widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
+        help_text="You can also type “yesterday 14:00” or “20 minutes ago”. For another time zone, add it: “+01:00” or "
+        "“Europe/Berlin”.",
+        error_messages={"required": "Enter a date and a time of day."},
+    )
+
+    def __init__(self, *args: Any, now: datetime, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._now = now
+        self.fields["at"].widget.attrs["placeholder"] = f"{now:%Y-%m-%d %H:%M}"
+
+    def clean_at(self) -> datetime:
+        """Return the time that the text means."""
+        try:
+            return parse_time(self.cleaned_data["at"], self._now)
+        except UnreadableTime as error:
+            raise forms.ValidationError(str(error)) from error
 
 
 _HOURS = (0, 1, 6, 12, 24, 168)
@@ -292,7 +360,7 @@ class TypedNameForm(ConfirmForm):
 
 
 class RestoreForm(TypedNameForm):
-    """Confirms replacing a cluster's data with a backup."""
+    """Confirms replacing a cluster's data with a backup or a point in time."""
 
     purpose = "replace its data"
 
@@ -309,7 +377,7 @@ class DeletionForm(TypedNameForm):
     purge = forms.BooleanField(
         label="Delete everything immediately, without an undo window",
         required=False,
-        help_text="All backups are deleted too. This cannot be undone.",
+        help_text="All backups and the log archive are deleted too. This cannot be undone.",
     )
 
 

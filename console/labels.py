@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from typing import Any
 
+from console.times import format_time
 from provisioning.catalogue import version_order
 from provisioning.conditions import TEXTS
 from provisioning.enums import (
@@ -70,6 +72,7 @@ LABELS: dict[str, Label] = {
     OperationKind.UPGRADE: Label("Upgrade"),
     OperationKind.BACK_UP: Label("Back up"),
     OperationKind.RESTORE_BACKUP: Label("Restore backup"),
+    OperationKind.SET_ARCHIVE: Label("Set point-in-time recovery"),
     OperationKind.START_NEW_ENGINE: Label("Start on the new engine"),
     OperationKind.STOP_FORMER: Label("Stop the former engine"),
     OperationKind.DELETE_FORMER: Label("Delete old data"),
@@ -80,6 +83,7 @@ LABELS: dict[str, Label] = {
     BackupReason.MANUAL: Label("Manual"),
     BackupReason.SCHEDULED: Label("Scheduled"),
     BackupReason.BEFORE_UPGRADE: Label("Before upgrade"),
+    BackupReason.POINT_IN_TIME: Label("Point in time"),
     Role.OWNER: Label("Owner"),
     Role.ADMIN: Label("Admin"),
     Role.DEVELOPER: Label("Developer"),
@@ -117,6 +121,18 @@ _FIELDS = {
     "backup_every_hours": "Hours between backups",
     "backups_kept": "Scheduled backups kept",
     "drill_every_days": "Days between restore tests",
+    "archive_days": "Days of log archive",
+    "as_of": "Data as of",
+}
+
+# What an archive counts, in the order of the page.
+_COUNTS = {
+    "instances": "Running instances",
+    "jobs": "Open jobs",
+    "timers": "Timers",
+    "subscriptions": "Waits for messages",
+    "incidents": "Open incidents",
+    "processes": "Process versions",
 }
 
 # Titles for the audit keys whose stored spelling differs from the name that users know.
@@ -183,13 +199,16 @@ def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) ->
     return ""
 
 
-def title_of(kind: OperationKind, *, is_drill: bool) -> str:
-    """Return the title for an operation kind."""
+def title_of(kind: OperationKind, *, is_drill: bool, is_to_time: bool = False) -> str:
+    """Return the title for an operation kind. `is_to_time` says that its data is that of a point in time."""
+    if kind is OperationKind.RESTORE_BACKUP and is_to_time:
+        return "Restore to a point in time"
     return _DRILLS[kind] if is_drill and kind in _DRILLS else label_for(kind).text
 
 
 def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each changed cluster field."""
+    changes = _with_readable_time(changes)
     return [(title, _before_and_after(*changes[name])) for name, title in _FIELDS.items() if name in changes]
 
 
@@ -197,9 +216,20 @@ def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, 
     """Return the title and "before → after" of each audit event field that had or has a value."""
     return [
         (_AUDIT_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
-        for name, pair in changes.items()
+        for name, pair in _with_readable_time(changes).items()
         if any(value not in _EMPTY for value in pair)
     ]
+
+
+def _with_readable_time(changes: Mapping[str, Sequence[Any]]) -> Mapping[str, Sequence[Any]]:
+    if "as_of" not in changes:
+        return changes
+    return {**changes, "as_of": [text and format_time(datetime.fromisoformat(text)) for text in changes["as_of"]]}
+
+
+def figures_of(counts: Any) -> list[tuple[str, str]]:
+    """Return the title and number of each thing that was running at a point in time."""
+    return [(title, f"{getattr(counts, name):,}") for name, title in _COUNTS.items()]
 
 
 def _before_and_after(before: Any, after: Any) -> str:
@@ -222,6 +252,11 @@ def format_hour_interval(hours: int) -> str:
 def format_day_interval(days: int) -> str:
     """Format a restore test interval."""
     return _format_interval(days, {0: "Manual only", 1: "Every day", 7: "Every week"}, "days")
+
+
+def format_days(days: int) -> str:
+    """Format a number of days, such as "1 day" or "7 days"."""
+    return _pluralize(days, "day")
 
 
 def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:

@@ -48,9 +48,9 @@ def parse_time(text: str, now: datetime) -> datetime:
 
 
 def format_time(moment: datetime) -> str:
-    """Format a time for display, such as "26 Dec 2026 14:03 UTC", with seconds only if it has any."""
+    """Format a time for display, such as "26 Dec 2026 14:03 UTC", with seconds and their parts if it has any."""
     moment = moment.astimezone(UTC)
-    return f"{moment.day} {moment:%b %Y} {_format_clock(moment.replace(microsecond=0))} UTC"
+    return f"{moment.day} {moment:%b %Y} {_format_clock(moment)} UTC"
 
 
 def format_time_input(moment: datetime) -> str:

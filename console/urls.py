@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import path
 
-from console.views import account, backups, changes, clusters, credentials, mailbox, operations, organization
+from console.views import account, archives, backups, changes, clusters, credentials, mailbox, operations, organization
 
 app_name = "console"
 
@@ -49,6 +49,9 @@ urlpatterns = [
     path(f"{_CLUSTER}/backups", backups.cluster_backups, name="cluster_backups"),
     path(f"{_CLUSTER}/backups/now", backups.cluster_back_up, name="cluster_back_up"),
     path(f"{_CLUSTER}/backups/schedule", backups.cluster_schedule, name="cluster_schedule"),
+    path(f"{_CLUSTER}/archive/range", archives.archive_range, name="archive_range"),
+    path(f"{_CLUSTER}/point-in-time", archives.point_in_time, name="point_in_time"),
+    path(f"{_CLUSTER}/point-in-time/restore", archives.restore_to_time, name="time_restore"),
     path(_CREDENTIALS, credentials.credential_list, name="credentials"),
     path(f"{_CREDENTIALS}/{_CREDENTIAL}", credentials.credential, name="credential"),
     path(f"{_CREDENTIALS}/{_CREDENTIAL}/secrets", credentials.secret_add, name="secret_add"),

@@ -6,15 +6,18 @@ import re
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Any
+from uuid import UUID
 
 from django import forms, template
 from django.forms.boundfield import BoundField
 from django.templatetags.static import static
+from django.urls import reverse
 from django.utils import timezone
 from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
+from common.errors import ControlPlaneError
 from console import buttons
 from console.browsers import browser_name
 from console.labels import (
@@ -22,6 +25,8 @@ from console.labels import (
     Label,
     audited_changes_of,
     changes_of,
+    figures_of,
+    format_days,
     format_duration,
     format_layout,
     label_for,
@@ -29,7 +34,9 @@ from console.labels import (
     title_of,
     waits_for_maintenance,
 )
+from console.times import format_time, format_time_input
 from provisioning.enums import STEP_TITLES, StepKind
+from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail, OperationDetail
 from tenants.actor import Actor
@@ -38,9 +45,13 @@ register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
 register.filter("audited", audited_changes_of)
+register.filter("figures", figures_of)
+register.filter("days", format_days)
+register.filter("time_text", format_time)
 register.simple_tag(buttons.for_operation, name="operation_buttons")
 
 _URL = re.compile(r"(https?://[^\s<>\"]+)")
+_INSTANT = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)")
 
 
 @register.simple_tag
@@ -90,7 +101,9 @@ def stage_label(stage: str) -> str:
 def operation_title(operation: OperationDetail) -> str:
     """Return an operation's title. Restore tests and rollbacks have their own titles."""
     rollback = rollback_title(operation.kind, operation.changes)
-    return rollback or title_of(operation.kind, is_drill=operation.drill_of is not None)
+    return rollback or title_of(
+        operation.kind, is_drill=operation.drill_of is not None, is_to_time="as_of" in operation.changes
+    )
 
 
 @register.filter
@@ -150,6 +163,51 @@ def field(bound: BoundField) -> dict[str, Any]:
 def ago(moment: datetime) -> str:
     """Format a time relative to now, to the minute."""
     return "just now" if timezone.now() - moment < timedelta(minutes=1) else f"{timesince(moment, depth=1)} ago"
+
+
+@register.filter
+def from_iso(text: str) -> datetime:
+    """Read a time that is stored in JSON."""
+    return datetime.fromisoformat(text)
+
+
+@register.simple_tag
+def exact_time(moment: datetime, to_the_minute: bool = False) -> SafeString:
+    """Render a time in UTC, with as much precision as it has."""
+    shown = moment.replace(second=0, microsecond=0) if to_the_minute else moment
+    return format_html('<time datetime="{}">{}</time>', moment.isoformat(), format_time(shown))
+
+
+@register.simple_tag
+def backup_time(row: Any) -> SafeString:
+    """Render the time whose data a backup holds: exactly for a pinned one, and otherwise to the minute."""
+    return exact_time(row.taken_at, to_the_minute=row.as_of is None)
+
+
+@register.simple_tag
+def time_url(cluster_id: UUID, moment: datetime) -> str:
+    """Return the address of the page that shows a cluster at a time."""
+    return reverse("console:point_in_time", args=[cluster_id], query={"at": format_time_input(moment)})
+
+
+@register.simple_tag
+def time_link(cluster_id: UUID, moment: datetime) -> SafeString:
+    """Render a restorable time as a link to its page."""
+    return format_html('<a href="{}">{}</a>', time_url(cluster_id, moment), exact_time(moment))
+
+
+@register.simple_tag
+def with_time_links(error: ControlPlaneError, cluster_id: UUID) -> SafeString:
+    """Render an error's message with its times in the console's format, and the nearest restorable ones as links."""
+    nearest = {error.details.get("nearest_before"), error.details.get("nearest_after")}
+
+    def render(text: str) -> SafeString:
+        moment = datetime.fromisoformat(text)
+        return time_link(cluster_id, moment) if text in nearest else exact_time(moment)
+
+    # Other messages may quote a cluster's name, which can look like a time without being one.
+    parts = _INSTANT.split(error.message) if isinstance(error, TimeNotRestorable) else [error.message]
+    return format_html_join("", "{}", ((render(part) if i % 2 else part,) for i, part in enumerate(parts)))
 
 
 @register.filter

@@ -9,11 +9,12 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
+from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
 from console import buttons
-from console.forms import RestoreForm, ScheduleForm
+from console.forms import RestoreForm, ScheduleForm, TimeForm
 from console.views.common import (
     call_and_redirect,
     call_service,
@@ -33,20 +34,22 @@ from tenants.roles import Permission
 @require_GET
 @organization_page
 def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """List the organization's backups, including those of deleted clusters."""
+    """List the organization's backups, and the deleted clusters that still have a log archive."""
     context = _list_context(request, actor) | {"with_cluster": True}
-    template = "console/parts/backup_rows.html" if "rows" in request.GET else "console/backups.html"
-    return render(request, template, context)
+    if "rows" in request.GET:
+        return render(request, "console/parts/backup_rows.html", context)
+    return render(request, "console/backups.html", context | {"archives": selectors.deleted_archive_sources(actor)})
 
 
 @require_GET
 @organization_page
 def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Show a cluster's backups, last restore test and schedule."""
+    """Show a cluster's backups, last restore test, schedule and point-in-time recovery. It never calls the store."""
     # The list is read first: once it shows a backup as complete, so does the summary.
     context = _list_context(request, actor, cluster_id)
     detail = selectors.cluster(actor, cluster_id)
-    template = "console/parts/cluster_backups_live.html" if "rows" in request.GET else "console/cluster_backups.html"
+    is_refresh = "rows" in request.GET
+    template = "console/parts/cluster_backups_refresh.html" if is_refresh else "console/cluster_backups.html"
     return render(request, template, context | _cluster_context(detail, actor, _schedule_form(detail)))
 
 
@@ -162,7 +165,13 @@ def _schedule_form(detail: ClusterDetail, request: HttpRequest | None = None) ->
 
 def _cluster_context(detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
     may_schedule = buttons.may_request(detail, actor, Change.SCHEDULE)
-    return {"cluster": detail, "form": form if may_schedule else None, "buttons": buttons.for_backups(detail, actor)}
+    return {
+        "cluster": detail,
+        "form": form if may_schedule else None,
+        "time_form": TimeForm(now=timezone.now()),
+        "buttons": buttons.for_backups(detail, actor),
+        "archive_buttons": buttons.for_archive(detail, actor),
+    }
 
 
 def _backup_context(actor: Actor, backup_id: UUID) -> dict[str, Any]:

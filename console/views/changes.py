@@ -13,12 +13,14 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
 from console.forms import (
+    ArchiveForm,
     ChoiceForm,
     ConfirmForm,
     FormerDataForm,
     ResizeForm,
     TypedNameForm,
     UpgradeForm,
+    archive_choices,
     size_choices,
     size_label,
 )
@@ -113,11 +115,16 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
 
 @dataclass(frozen=True, slots=True)
 class ChoicePage(ChangePage):
-    """A change page with options to choose from, and a message for when there are none."""
+    """A change page with options to choose from, and a message for when there are none.
+
+    `return_to` is the cluster's page that it leads back to.
+    """
 
     form: type[ChoiceForm] = ChoiceForm
     choices: Callable[[ClusterDetail], Iterable[tuple[str, str]]] = lambda _detail: ()
     empty_message: str = ""
+    initial: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
+    return_to: str = "console:cluster"
 
 
 def _sizes(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
@@ -131,6 +138,10 @@ def _sizes_on_new_engine(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
 
 def _releases(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     return [(version, version) for version in detail.upgrades]
+
+
+def _archive_days(detail: ClusterDetail) -> dict[str, Any]:
+    return {"archive_days": detail.row.archive_days or policy.DEFAULT_ARCHIVE_DAYS}
 
 
 CHOICES = {
@@ -147,6 +158,14 @@ CHOICES = {
         Change.UPGRADE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
         empty_message="No upgrade is available on this cluster’s channel.",
+    ),
+    "archive": ChoicePage(
+        "Point-in-time recovery", "Save setting",
+        "The engine archives its log in the backup store every minute, from the time you turn this on. Turning it on "
+        "or off restarts the engine. Changing only the days does not.",
+        Change.SET_ARCHIVE, services.update_cluster,
+        form=ArchiveForm, choices=lambda _detail: archive_choices(), initial=_archive_days,
+        return_to="console:cluster_backups",
     ),
     "start-on-new-engine": ChoicePage(
         "Start on the new engine", "Start on the new engine",
@@ -174,8 +193,9 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             expected_generation=generation,
             **form.service_arguments(),
         )
-        if call_service(form, apply):
-            return redirect("console:cluster", cluster_id)
+        if operation := call_service(form, apply):
+            # The overview shows an operation's progress.
+            return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
     context = {"cluster": detail, "choice": choice, "name": choice_name, "form": form}
     context |= _preview_context(choice, actor, cluster_id, form)
@@ -198,7 +218,7 @@ def _load_form(
 ) -> tuple[ClusterDetail, ChoiceForm]:
     actor.require(choice.permission)
     detail = selectors.cluster(actor, cluster_id)
-    initial = {"generation": detail.row.spec_generation}
+    initial = {"generation": detail.row.spec_generation} | choice.initial(detail)
     return detail, choice.form(request.POST or None, initial=initial, choices=choice.choices(detail))
 
 

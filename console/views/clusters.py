@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from django.contrib import messages
@@ -15,15 +16,19 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import NotFound
 from console import buttons
-from console.forms import ClusterForm, ClusterSettingsForm, DeletionForm
+from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
+from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
 from provisioning import selectors, services
 from provisioning.enums import OperationKind, StepKind, StepState
-from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
+
+if TYPE_CHECKING:
+    from provisioning.models import Operation
 
 # Pages poll often while an operation is in progress, and rarely otherwise.
 ACTIVE_POLL_SECONDS = 1
@@ -52,18 +57,21 @@ def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
 def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Create a cluster. The “Show preview” button provides the preview without JavaScript."""
     actor.require(Permission.CLUSTERS_WRITE)
-    backup = _source_backup(request, actor)
-    form = _cluster_form(request, backup)
+    backup, point = _source_backup(request, actor), None
+    if not backup and (chosen := _source_time(request)):
+        try:
+            point = selectors.point_in_time(actor, *chosen)
+        except ARCHIVE_ERRORS as error:
+            return render_unusable_time(request, actor, *chosen, error)
+    form = _cluster_form(request, backup or point)
     preview = None
     if form.is_valid():
+        create = _creation(actor, form, point)
         if "foresee" in request.POST:
-            dry_run = partial(services.preview, services.create_cluster, actor=actor, request=form.to_request())
-            preview = call_service(form, dry_run)
-        else:
-            operation = call_service(form, partial(services.create_cluster, actor=actor, request=form.to_request()))
-            if operation:
-                return redirect("console:cluster", operation.cluster_id)
-    context = {"form": form, "backup": backup, "preview": preview}
+            preview = call_service(form, partial(services.preview, create))
+        elif operation := call_service(form, create):
+            return redirect("console:cluster", operation.cluster_id)
+    context = {"form": form, "backup": backup, "point": point, "preview": preview}
     return render(request, "console/cluster_new.html", context, status=status_of(form))
 
 
@@ -71,10 +79,16 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 @organization_page
 def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Render the creation preview fragment, which is refreshed while the form is filled in."""
-    form = _cluster_form(request, _source_backup(request, actor))
+    backup, point = _source_backup(request, actor), None
+    if not backup and (chosen := _source_time(request)):
+        try:
+            point = selectors.point_in_time(actor, *chosen)
+        except ARCHIVE_ERRORS as error:
+            return render(request, "console/parts/cluster_preview.html", {"refusal": error.message})
+    form = _cluster_form(request, backup or point)
     preview, refusal = None, ""
     if form.is_valid():
-        preview, refusal = preview_change(services.create_cluster, actor=actor, request=form.to_request())
+        preview, refusal = preview_change(_creation(actor, form, point))
     context = {"form": form, "preview": preview, "refusal": refusal}
     return render(request, "console/parts/cluster_preview.html", context)
 
@@ -164,8 +178,28 @@ def _source_backup(request: HttpRequest, actor: Actor) -> BackupDetail | None:
         raise NotFound("There is no such backup in this organization.") from error
 
 
-def _cluster_form(request: HttpRequest, backup: BackupDetail | None) -> ClusterForm:
-    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), backup=backup)
+def _source_time(request: HttpRequest) -> tuple[UUID, datetime] | None:
+    """Return the cluster to copy and the time, given in the query string or the submitted form."""
+    given = request.POST or request.GET
+    if not given.get("from_cluster"):
+        return None
+    try:
+        cluster_id = UUID(given.get("from_cluster", ""))
+    except ValueError as error:
+        raise NotFound("There is no such cluster in this organization.") from error
+    return cluster_id, read_link_time(given.get("as_of", ""))
+
+
+def _cluster_form(request: HttpRequest, origin: BackupDetail | PointInTime | None) -> ClusterForm:
+    source = CopySource.of(origin) if origin else None
+    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), source=source)
+
+
+def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Callable[[], Operation]:
+    arguments: dict[str, Any] = {"actor": actor, "request": form.to_request()}
+    if point is None:
+        return partial(services.create_cluster, **arguments)
+    return partial(services.create_cluster_as_of, source_id=point.source.row.pk, as_of=point.as_of, **arguments)
 
 
 def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:

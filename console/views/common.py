@@ -88,7 +88,7 @@ def call_service(form: BaseForm, service: Callable[[], _T]) -> _T | None:
         raise
     except ControlPlaneError as error:
         field = str(error.details.get("field"))
-        if field in form.fields:
+        if field in form.fields and not form[field].is_hidden:
             # Services use the REST field name, but users only see the label.
             form.add_error(
                 field, error.message.replace(field, f"“{form[field].label}”") if "_" in field else error.message

@@ -17,7 +17,7 @@ from tenants import selectors as tenancy
 from tenants.actor import Actor
 
 _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
-    "cluster_id": selectors.cluster,
+    "cluster_id": selectors.archive_source,  # a deleted cluster still has pages for its archive
     "backup_id": selectors.backup,
     "operation_id": selectors.operation,
     "credential_id": tenancy.credential,

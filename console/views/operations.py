@@ -77,4 +77,8 @@ def operation_force(request: HttpRequest, actor: Actor, operation_id: UUID) -> H
 
 def _operation_context(actor: Actor, operation_id: UUID) -> dict[str, Any]:
     operation = selectors.operation(actor, operation_id)
-    return {"operation": operation, "poll_seconds": poll_seconds(operation)}
+    report = operation.deletion_report or {}
+    # Reports from earlier releases lack the key, and say nothing about the store until a cleanup updates them.
+    waits_for_store = not operation.is_open and report.get("store_emptied_at", "") is None
+    context = {"operation": operation, "report": report, "waits_for_store": waits_for_store}
+    return context | {"poll_seconds": poll_seconds(operation)}

@@ -14,6 +14,7 @@ import pytest
 from provisioning import services
 from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
+from provisioning.policy import format_instant
 from tenants.models import AuditEvent
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
@@ -30,6 +31,7 @@ WITHOUT_EVENT = {
     "/organizations/switch": "changes nothing but the session",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/new/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
@@ -52,6 +54,7 @@ FORMS: dict[str, dict[str, Any]] = {
     f"/{_CREDENTIAL}": {"expires_on": "2999-12-31"},
     f"/{_CREDENTIAL}/disable": {"is_disabled": "true"},
     "/clusters/<uuid:cluster_id>/credentials": {"name": "more"},
+    "/clusters/<uuid:cluster_id>/archive": {"archive_days": 0},
     "/clusters/<uuid:cluster_id>/backups/schedule": {
         "backup_every_hours": 24,
         "backups_kept": 3,
@@ -158,7 +161,8 @@ def test_console_change_records_one_event(
             before = known | {event.pk for event in events_except(known)}
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
-            response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}))
+            query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)
                 changed += 1

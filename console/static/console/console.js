@@ -13,6 +13,12 @@
     for (const time of root.querySelectorAll("time[datetime]")) {
       time.title = new Date(time.getAttribute("datetime")).toLocaleString();
     }
+    // Before a restore, a reader outside UTC must see which of their own hours it is.
+    for (const note of root.querySelectorAll("[data-local-time]")) {
+      const time = new Date(note.dataset.localTime);
+      const text = time.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+      if (time.getTimezoneOffset()) note.textContent = `; ${text} in your time zone`;
+    }
   };
 
   document.addEventListener("click", async (event) => {
