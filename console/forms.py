@@ -287,8 +287,7 @@ class TimeForm(forms.Form):
         label="Date and time (UTC)",
         max_length=100,
         widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
-        help_text="You can also type “yesterday 14:00” or “20 minutes ago”. For another time zone, add it: “+01:00” or "
-        "“Europe/Berlin”.",
+        help_text="Also “yesterday 14:00” or “20 minutes ago”. For another zone, add “+01:00” or “Europe/Berlin”.",
         error_messages={"required": "Enter a date and a time of day."},
     )
 

@@ -16,7 +16,7 @@ from django.shortcuts import redirect, render
 from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods
 
-from common.errors import Conflict, ControlPlaneError, InvalidRequest, Temporary
+from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound, Temporary
 from console import buttons
 from console.forms import RestoreForm, TimeForm
 from console.times import UnreadableTime, format_time_input, parse_time
@@ -71,7 +71,9 @@ def restore_to_time(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
     context = {"cluster": detail, "form": form, "as_of": as_of, "copy_url": buttons.copy_url(cluster_id, as_of)}
     try:
         context["preview"] = services.preview(services.restore_to_time, **arguments)
-    except (*ARCHIVE_ERRORS, InvalidRequest) as error:
+    except NotFound:
+        raise
+    except ControlPlaneError as error:
         context["error"] = error
     return render(request, "console/time_restore.html", context, status=status_of(form))
 

@@ -48,9 +48,14 @@ def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
     # The list is read first: once it shows a backup as complete, so does the summary.
     context = _list_context(request, actor, cluster_id)
     detail = selectors.cluster(actor, cluster_id)
-    is_refresh = "rows" in request.GET
-    template = "console/parts/cluster_backups_refresh.html" if is_refresh else "console/cluster_backups.html"
-    return render(request, template, context | _cluster_context(detail, actor, _schedule_form(detail)))
+    context |= _cluster_context(detail, actor, _schedule_form(detail))
+    if "rows" not in request.GET:
+        return render(request, "console/cluster_backups.html", context)
+    response = render(request, "console/parts/cluster_backups_refresh.html", context)
+    if not context["should_poll"] and not detail.current_operation_id:
+        # This is the last refresh. What has just ended may have extended the restorable range.
+        response.headers["HX-Trigger"] = "backups-idle"
+    return response
 
 
 @require_POST

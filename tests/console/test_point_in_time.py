@@ -150,10 +150,17 @@ def test_a_production_cluster_is_previewed_with_its_archive(browser: Browser, al
 def test_the_range_is_loaded_by_a_request_of_its_own(browser: Browser, alice: Person, archived: Cluster) -> None:
     session, url = browser(alice), page("archive_range", archived.pk)
     assert f'hx-get="{url}" hx-trigger="load, ' in text_of(session, page("cluster_backups", archived.pk))
-    assert 'hx-trigger="every 30s"' in text_of(session, url)
+    assert 'hx-trigger="backups-idle from:body, every 30s"' in text_of(session, url)
     for text in (text_of(session, url), text_of(session, page("point_in_time", archived.pk))):
         assert f"Restorable from{format_time(minute(0))}" in words_of(text)
         assert f"Restorable until{format_time(minute(120))}" in words_of(text)
+
+
+def test_the_range_is_read_again_when_a_backup_has_ended(browser: Browser, alice: Person, archived: Cluster) -> None:
+    session, url = browser(alice), f"{page('cluster_backups', archived.pk)}?rows=1"
+    assert session.get(url).headers["HX-Trigger"] == "backups-idle"
+    services.back_up_cluster(actor=alice.actor, cluster_id=archived.pk)
+    assert "HX-Trigger" not in session.get(url).headers
 
 
 def test_a_failing_store_leaves_the_backups_page_alone(
@@ -166,7 +173,7 @@ def test_a_failing_store_leaves_the_backups_page_alone(
     assert fake.faults["store"], "the page has called the store"
     text = text_of(session, page("archive_range", archived.pk))
     assert "The restorable range is unknown. The backup store is not available." in text
-    assert 'hx-trigger="every 30s"' in text
+    assert 'hx-trigger="backups-idle from:body, every 30s"' in text
 
 
 def test_a_failing_store_is_explained_on_every_page_that_needs_it(
@@ -284,7 +291,7 @@ def test_a_pinned_backup_shows_the_time_of_its_data(browser: Browser, alice: Per
     services.restore_to_time(actor=alice.actor, cluster_id=archived.pk, as_of=minute(30.5))
     session, pinned = browser(alice), Backup.objects.get()
     for url in (page("backups"), page("cluster_backups", archived.pk)):
-        assert "Point in time (pinned just now)" in words_of(text_of(session, url))
+        assert "Point in time pinned just now" in words_of(text_of(session, url))
     pages = [page(name, pinned.pk) for name in ("backup", "backup_restore", "backup_delete")]
     for url in (page("backups"), *pages, f"{page('cluster_new')}?from_backup={pinned.pk}"):
         assert format_time(minute(30.5)) in text_of(session, url)
@@ -344,7 +351,7 @@ KEPT = {"kept": ["Archived log, until 2027-01-02 15:03 UTC"], "archive_kept_unti
         (KEPT, "Still kept Archived log, until 2027-01-02 15:03 UTC"),
         ({}, "Waiting for the backup store to confirm"),
         ({"store_error": "The bucket locks its objects."}, "The bucket locks its objects."),
-        ({"store_emptied_at": "2027-01-02T16:04:05Z"}, "The last backup was gone by 2 Jan 2027 16:04:05 UTC."),
+        ({"store_emptied_at": "2027-01-02T16:04:05Z"}, "All backups were gone by 2 Jan 2027 16:04:05 UTC."),
     ],
 )
 def test_a_deletion_report_follows_the_store(
