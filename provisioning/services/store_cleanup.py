@@ -185,7 +185,7 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
         has_archive=plan.has_points or (plan.has_more and plan.has_chains and not result.is_empty),
         archive_kept_until=deletion_reports.archive_expires_at(row, last_at) if last_at else None,
         is_store_empty=result.is_empty,
-        error_message=plan.error_message or _removal_error(row),
+        error_message=_removal_error(row) or plan.error_message,
     )
 
 

@@ -121,12 +121,12 @@ def write_point(
 
 
 def long_archive(cluster_id: UUID, until: datetime, *, days: int, chain_minutes: int = 1440) -> FakeBucket:
-    """Return a bucket with a point and a segment for every minute."""
+    """Return a bucket with an empty point for every minute, and one segment for every chain."""
     bucket, first = FakeBucket(), until - timedelta(days=days)
     for number in range(days * 1440 + 1):
-        at, segment = first + timedelta(minutes=number), number % chain_minutes
-        since = at - timedelta(minutes=segment + 1)
-        chain = chain_of(since)
-        bucket.objects[segment_key(cluster_id, chain, segment)] = b"log"
-        bucket.objects[point_key(cluster_id, at, chain)] = manifest_of(at, since=since, segments=segment + 1, counts=[])
+        at = first + timedelta(minutes=number)
+        if number % chain_minutes == 0:
+            chain = chain_of(at - timedelta(minutes=1))
+            bucket.objects[segment_key(cluster_id, chain, 0)] = b"log"
+        bucket.objects[point_key(cluster_id, at, chain)] = b""
     return bucket

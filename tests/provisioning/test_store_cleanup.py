@@ -155,7 +155,12 @@ def test_deleting_a_backup_frees_only_the_segments_that_no_other_needs(
 def test_nothing_is_deleted_if_the_cluster_changes_during_the_listing(
     alice: Person, cluster: Cluster, region: FakeRegion, change: str
 ) -> None:
-    region.store.write(segment_key(cluster.pk, chain_of(days_ago(9)), 0), b"log")
+    if change == "days are raised":
+        region.add_point(cluster.pk, days_ago(9))
+        region.add_point(cluster.pk, days_ago(0))
+    else:
+        region.store.write(segment_key(cluster.pk, chain_of(days_ago(9)), 0), b"log")
+    before = stored(region, cluster.pk)
 
     def change_once() -> None:
         region.store.on_request = lambda: None
@@ -168,7 +173,7 @@ def test_nothing_is_deleted_if_the_cluster_changes_during_the_listing(
 
     region.store.on_request = change_once
     periodic.clean_up_store()
-    assert stored(region, cluster.pk) == ["archive"]
+    assert stored(region, cluster.pk) == before
 
 
 @pytest.mark.parametrize("state", [BackupState.PENDING, BackupState.FAILED])

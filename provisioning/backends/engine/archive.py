@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from functools import cached_property
 from uuid import UUID
 
 from common.errors import Temporary
@@ -143,6 +142,7 @@ class _Points:
 
     def __init__(self, bucket: Bucket, cluster_id: UUID) -> None:
         self._bucket, self._prefix = bucket, f"{cluster_id}/points/"
+        self._days = [name for name in bucket.folders(self._prefix) if DAY.fullmatch(name)]
         self._listed: dict[str, list[Point]] = {}
 
     def first_from(self, at: datetime) -> Point | None:
@@ -153,10 +153,6 @@ class _Points:
         days = (day for day in reversed(self._days) if at is None or day <= day_of(at))
         points = (point for day in days for point in reversed(self._of_day(day)))
         return next((point for point in points if at is None or point.taken_at < at), None)
-
-    @cached_property
-    def _days(self) -> list[str]:
-        return [name for name in self._bucket.folders(self._prefix) if DAY.fullmatch(name)]
 
     def _of_day(self, day: str) -> list[Point]:
         if day not in self._listed:

@@ -71,7 +71,8 @@ class StoreFolder:
             try:
                 listing = replace(listing, manifests=self._manifests({*folders, *completed}, completed))
             except DamagedManifest as error:
-                listing, error_message = replace(listing, has_unreadable_manifest=True), error.message
+                listing = replace(listing, has_unreadable_manifest=True)
+                error_message = f"{error.message} Unused segments are kept until that backup is repaired or deleted."
             else:
                 listing = self._with_segments(listing, rules, unused, later_days)
         expired = expiry.expired_objects(listing, rules)

@@ -92,6 +92,7 @@ class StoreClient:
     def __init__(self, settings: BackupStore, timeout: urllib3.Timeout = TIMEOUT) -> None:
         self._settings = settings
         self._timeout = timeout
+        self._known_versioning: _Versioning | None = None
 
     def ensure_bucket(self) -> None:
         """Create the bucket if it is missing. Takes one request, or two the first time."""
@@ -221,9 +222,14 @@ class StoreClient:
     def _lists_versions(self) -> bool:
         return self._versioning is _Versioning.ON
 
-    @cached_property
+    @property
     def _versioning(self) -> _Versioning:
         """Whether the bucket has versions. Versioning can be turned on at any time, so a client serves one task."""
+        # Not `cached_property`: in Python 3.11, all clients would wait for the one that is asking.
+        self._known_versioning = self._known_versioning or self._ask_versioning()
+        return self._known_versioning
+
+    def _ask_versioning(self) -> _Versioning:
         with _translate_errors():
             try:
                 # A suspended bucket still has its old versions.

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 from traceback import format_exception
 from typing import Any
 from uuid import uuid4
@@ -16,6 +18,7 @@ from common.errors import Temporary
 from provisioning.backends.engine import archive as archive_module
 from provisioning.backends.engine.archive import Archive, ArchiveRange, DamagedManifest, NearestTimes, RestorePoint
 from provisioning.backends.engine.store import BackupStore, StoreClient
+from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.fake_bucket import FakeBucket, chain_of, long_archive, manifest_of, point_key, write_point
 
 CLUSTER = uuid4()
@@ -88,6 +91,9 @@ def test_an_archive_of_50000_points_takes_few_requests():
     assert sum("/points/" in key for key in bucket.objects) > 50_000
     reader = Archive(bucket, CLUSTER)
     not_before = START - timedelta(days=34)
+    for at in (not_before, START - timedelta(days=17)):
+        write_point(bucket, CLUSTER, at, since=at - timedelta(minutes=1))
+    bucket.requests = 0
     assert reader.range(not_before=not_before) == ArchiveRange(not_before, START)
     assert bucket.requests <= 6
     bucket.requests = 0
@@ -151,12 +157,19 @@ def test_a_hanging_store_occupies_only_two_threads(bucket, monkeypatch):
     assert hanging[0].result() == find(bucket, minute(3))
 
 
-def test_a_time_is_found_and_pinned_on_a_real_store(backup_store: BackupStore, open_folder):
-    store, cluster_id, midnight = StoreClient(backup_store), uuid4(), minute(60)
+@pytest.fixture
+def fresh_store(tmp_path: Path) -> Iterator[BackupStore]:
+    """A store that has not yet listed its folder, so that files can be put there directly."""
+    with served_store(tmp_path) as store:
+        yield store
+
+
+def test_a_time_is_found_and_pinned_on_a_real_store(fresh_store: BackupStore, tmp_path: Path):
+    store, cluster_id, midnight = StoreClient(fresh_store), uuid4(), minute(60)
     # More than a page, written latest first: some stores list by the time of writing.
     for number in range(1200, 0, -1):
         at = midnight + timedelta(minutes=number)
-        path = open_folder / "store" / backup_store.bucket / point_key(cluster_id, at, chain_of(START))
+        path = tmp_path / "store" / fresh_store.bucket / point_key(cluster_id, at, chain_of(START))
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(manifest_of(at, since=START))
     reader = Archive(store, cluster_id)
