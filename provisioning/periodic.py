@@ -59,6 +59,8 @@ REMOVAL_TTL = timedelta(minutes=2)
 FINAL_FENCING_TOKEN = 2**62
 
 CLEANUPS_PER_PASS = 200
+# An engine gives up an upload long before this.
+LONGEST_UPLOAD = timedelta(days=1)
 
 BACKUPS_OF_ADOPTABLE = (
     "The backups are kept, because this cluster was also found in the region {}, where it can still be adopted. Adopt "
@@ -239,7 +241,9 @@ def _clean_up_folder(row: Cluster) -> None:
         store_cleanup.record_outdated(row)
         return
     folder.delete(plan.expired)
-    if deletes_all and not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
+    if not deletes_all:
+        folder.abort_uploads(before=None if inputs.is_final else inputs.rules.now - LONGEST_UPLOAD)
+    elif not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
         plan = CleanupPlan(has_more=True, has_chains=True)
     result = store_cleanup.CleanupResult(
         plan,

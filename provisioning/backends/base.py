@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, Protocol
 from uuid import UUID
 
-from provisioning.backends.engine.archive import Archive
+from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.former import FormerEngines
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
@@ -102,7 +102,7 @@ class ClusterBackend(Protocol):
     def delete_backup(self, backup: BackupRef) -> bool:
         """Delete a batch of a backup's objects from the store, without the engine. Return True if none is left."""
 
-    def archive(self, cluster_id: UUID) -> Archive:
+    def archive(self, cluster_id: UUID) -> LogArchive:
         """Return a cluster's archive in the store, with timeouts that suit a web request.
 
         It needs neither the engine nor the region's API. Raises `Permanent` if the region has no store.

@@ -17,7 +17,7 @@ from django.db.models.functions import Now
 
 from common.errors import NotFound, Permanent, Temporary
 from provisioning import executor, policy
-from provisioning.backends.engine.archive import Archive, Counts, DamagedManifest, NearestTimes, RestorePoint
+from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.errors import BackupNotUsable
 from provisioning.models import Cluster
 from provisioning.policy import TimeProblem
@@ -133,7 +133,7 @@ def point_in_time(actor: Actor, cluster_id: UUID, as_of: datetime) -> PointInTim
 
 
 @contextmanager
-def open_archive(source: ArchiveSource) -> Iterator[Archive]:
+def open_archive(source: ArchiveSource) -> Iterator[LogArchive]:
     """Yield a cluster's archive, and word the store's errors for a user who waits for a response."""
     region = source.row.region
     try:

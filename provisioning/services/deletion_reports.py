@@ -121,4 +121,4 @@ def _name_of(entry: str) -> str:
 
 
 def _iso(at: datetime | None) -> str | None:
-    return at and at.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
+    return f"{at.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}" if at else None

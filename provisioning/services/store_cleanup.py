@@ -103,7 +103,7 @@ def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
         for _, state, _, finished_at in backups
     )
     is_gone = row.deleted_at is not None
-    removals = _removals_of(row).values_list("kind", flat=True) if is_gone else ()
+    removals = list(_removals_of(row).values_list("kind", flat=True)) if is_gone else []
     # After a forced deletion, the engine runs until its region can remove it.
     has_engine = not is_gone or OrphanKind.CLUSTER in removals
     is_switching_off = not is_gone and not row.archive_days and can_archive(row.release_id) and _is_changing(row)
@@ -179,10 +179,12 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
     _finish(row, delay, plan.error_message)
     if row.deleted_at is None:
         return
+    # Otherwise the remaining segments are part of the backups.
+    has_unused_segments = plan.has_chains and bool(plan.has_more or plan.error_message or inputs.is_purged)
     last_at = result.newest_point_at if has_archive else None
     deletion_reports.update_deletion_report(
         row,
-        has_archive=plan.has_points or (plan.has_more and plan.has_chains and not result.is_empty),
+        has_archive=plan.has_points or (has_unused_segments and not result.is_empty),
         archive_kept_until=deletion_reports.archive_expires_at(row, last_at) if last_at else None,
         is_store_empty=result.is_empty,
         error_message=_removal_error(row) or plan.error_message,

@@ -54,6 +54,9 @@ class FakeBucket:
         for version in versions:
             self.objects.pop(version.key, None)
 
+    def abort_uploads(self, prefix: str, *, before: datetime | None = None) -> None:
+        self._request()
+
     def _request(self) -> None:
         self.requests += 1
         self.on_request()

@@ -12,7 +12,7 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.engine.archive import Archive
+from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.former import FormerEngine
 from provisioning.errors import Fenced
@@ -258,8 +258,8 @@ class FakeRegion:
         self.store.delete(list(self.store.versions(f"{backup.cluster_id}/1/{backup.number}/")))
         return True
 
-    def archive(self, cluster_id: UUID) -> Archive:
-        return Archive(self.bucket(), cluster_id)
+    def archive(self, cluster_id: UUID) -> LogArchive:
+        return LogArchive(self.bucket(), cluster_id)
 
     def bucket(self) -> FakeBucket:
         self._raise("store", self.faults)

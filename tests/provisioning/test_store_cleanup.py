@@ -106,7 +106,7 @@ def name_of(backup: Backup) -> str:
 
 def due_in(cluster: Cluster) -> timedelta | None:
     due_at = reloaded(cluster).cleanup_due_at
-    return due_at and due_at - datetime.now(UTC)
+    return due_at - datetime.now(UTC) if due_at else None
 
 
 # --- live clusters ----------------------------------------------------------------------------------------------------
@@ -239,7 +239,7 @@ def test_a_pass_is_bounded_and_clusters_with_nothing_to_expire_cost_nothing(
     monkeypatch.setattr(periodic, "CLEANUPS_PER_PASS", 3)
     Cluster.objects.filter(pk__in=[row.pk for row in rows[:5]]).update(cleanup_due_at=Now())
     periodic.clean_up_store()
-    assert (Cluster.objects.filter(cleanup_due_at__isnull=False).count(), region.store.requests) == (2, 3)
+    assert (Cluster.objects.filter(cleanup_due_at__isnull=False).count(), region.store.requests) == (2, 3 * 2)
 
 
 def test_a_request_during_a_cleanup_is_not_lost(cluster: Cluster, region: FakeRegion) -> None:

@@ -30,7 +30,7 @@ from provisioning.backends.engine.manifests import (
     parse_point,
 )
 
-__all__ = ["Archive", "ArchiveRange", "Counts", "DamagedManifest", "NearestTimes", "RestorePoint"]
+__all__ = ["ArchiveRange", "Counts", "DamagedManifest", "LogArchive", "NearestTimes", "RestorePoint"]
 
 # Web requests read archives. A hanging store must leave most of a process's few threads to other requests.
 MAX_READERS = 2
@@ -75,7 +75,7 @@ class NearestTimes:
     after: datetime | None
 
 
-class Archive:
+class LogArchive:
     """One cluster's archive. `not_before` is the start of its retention; earlier times are never offered.
 
     The methods raise `Temporary` if the store fails, and `DamagedManifest` if the point that they need is damaged.

@@ -48,3 +48,12 @@ class Bucket(Protocol):
         Raises:
             Permanent: the key lacks a right, or Object Lock holds a version. Others may have been deleted.
         """
+
+    def abort_uploads(self, prefix: str, *, before: datetime | None = None) -> None:
+        """Delete the parts of unfinished uploads under a prefix: all, or those that began before a time.
+
+        No listing of objects shows them. This does nothing if the store, or its key, cannot list uploads.
+
+        Raises:
+            Permanent: the key may list uploads, but may not abort them.
+        """

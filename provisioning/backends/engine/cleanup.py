@@ -38,7 +38,7 @@ class CleanupPlan:
     Attributes:
         has_more: more expires as soon as these objects are gone.
         has_points: restore points remain.
-        has_chains: the archive had segments, or may have had.
+        has_chains: the folder had segments before this cleanup.
         has_recent: something remains only because an engine or a request may still be working on it.
         error_message: why no segment can be deleted, or "".
     """
@@ -98,7 +98,13 @@ class StoreFolder:
         """Delete up to `limit` objects of any kind. Return True if that was all."""
         versions = list(islice(self._bucket.versions(self._prefix), limit + 1))
         self.delete(versions[:limit])
+        if len(versions) <= limit:
+            self.abort_uploads()
         return len(versions) <= limit
+
+    def abort_uploads(self, *, before: datetime | None = None) -> None:
+        """Delete the parts of uploads that a killed engine left unfinished. They hold workflow data too."""
+        self._bucket.abort_uploads(self._prefix, before=before)
 
     def is_empty(self) -> bool:
         """Return whether the store holds nothing of the cluster, not even an old version or a delete marker."""

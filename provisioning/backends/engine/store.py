@@ -138,13 +138,11 @@ class StoreClient:
 
     def read(self, key: str, *, max_bytes: int) -> bytes | None:
         """See `Bucket`."""
-        from minio.error import S3Error
-
         with _translate_errors():
             try:
                 response = self._client.get_object(self._settings.bucket, key)
-            except S3Error as error:
-                if error.code == "NoSuchKey":
+            except Exception as error:
+                if _status_of(error) == "404" and getattr(error, "code", "") != "NoSuchBucket":
                     return None
                 raise
             try:
@@ -168,6 +166,37 @@ class StoreClient:
             self._require_unversioned(versions[-1].key)
         self._delete([version for version in versions if not version.is_delete_marker])
         self._delete([version for version in versions if version.is_delete_marker])
+
+    def abort_uploads(self, prefix: str, *, before: datetime | None = None) -> None:
+        """See `Bucket`."""
+        with _translate_errors():
+            while True:
+                try:
+                    page = self._client._list_multipart_uploads(self._settings.bucket, prefix=prefix)
+                except Exception as error:
+                    # rclone answers 404 until its first upload.
+                    if _status_of(error) in ("403", "404", *UNSUPPORTED_STATUSES):
+                        return
+                    raise
+                uploads = [
+                    upload
+                    for upload in page.uploads
+                    if upload.object_name.startswith(prefix)
+                    and (before is None or (upload.initiated_time is not None and upload.initiated_time < before))
+                ]
+                for upload in uploads:
+                    self._abort_upload(upload.object_name, upload.upload_id or "")
+                if not (uploads and page.is_truncated):
+                    return
+
+    def _abort_upload(self, key: str, upload_id: str) -> None:
+        try:
+            self._client._abort_multipart_upload(self._settings.bucket, key, upload_id)
+        except Exception as error:
+            if _is_denied(error):
+                raise Permanent(MISSING_RIGHT.format("unfinished uploads", "s3:AbortMultipartUpload")) from error
+            if _status_of(error) != "404":
+                raise
 
     def _delete(self, versions: Sequence[Version]) -> None:
         from minio.deleteobjects import DeleteObject

@@ -12,7 +12,7 @@ from uuid import UUID
 from common.errors import Permanent, Temporary
 from provisioning import layouts
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.engine.archive import Archive
+from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, explain_failed_restore
@@ -270,9 +270,9 @@ class KubernetesBackend:
         """
         return StoreClient(self._require_store()).remove(backup)
 
-    def archive(self, cluster_id: UUID) -> Archive:
+    def archive(self, cluster_id: UUID) -> LogArchive:
         """See `ClusterBackend`."""
-        return Archive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
+        return LogArchive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
 
     def bucket(self) -> Bucket:
         """See `ClusterBackend`."""

@@ -16,7 +16,7 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine import archive as archive_module
-from provisioning.backends.engine.archive import Archive, ArchiveRange, DamagedManifest, NearestTimes, RestorePoint
+from provisioning.backends.engine.archive import ArchiveRange, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.fake_bucket import FakeBucket, chain_of, long_archive, manifest_of, point_key, write_point
@@ -45,14 +45,14 @@ def bucket() -> FakeBucket:
 
 
 def find(bucket: FakeBucket, at: datetime, not_before: datetime = LONG_AGO) -> Any:
-    return Archive(bucket, CLUSTER).find(at, not_before=not_before)
+    return LogArchive(bucket, CLUSTER).find(at, not_before=not_before)
 
 
 @pytest.mark.parametrize(
     ("not_before", "earliest"), [(-100, 0), (7, 7), (70, 70), (71, 5000), (5010, 5010), (5011, None)]
 )
 def test_the_range_begins_with_the_archive_or_the_retention(bucket, not_before, earliest):
-    found = Archive(bucket, CLUSTER).range(not_before=minute(not_before))
+    found = LogArchive(bucket, CLUSTER).range(not_before=minute(not_before))
     assert found == (None if earliest is None else ArchiveRange(minute(earliest), minute(5010)))
 
 
@@ -89,7 +89,7 @@ def test_a_time_without_a_point_gives_the_nearest_that_have_one(bucket, at, not_
 def test_an_archive_of_50000_points_takes_few_requests():
     bucket = long_archive(CLUSTER, START, days=35)
     assert sum("/points/" in key for key in bucket.objects) > 50_000
-    reader = Archive(bucket, CLUSTER)
+    reader = LogArchive(bucket, CLUSTER)
     not_before = START - timedelta(days=34)
     for at in (not_before, START - timedelta(days=17)):
         write_point(bucket, CLUSTER, at, since=at - timedelta(minutes=1))
@@ -134,7 +134,7 @@ def test_a_damaged_point_is_named_and_never_quoted(bucket, content, problem):
         find(bucket, minute(3))
     assert "4111" not in "".join(format_exception(caught.value)) + caught.value.internal
     assert caught.value.__context__ is None
-    found = Archive(bucket, CLUSTER).range(not_before=LONG_AGO)
+    found = LogArchive(bucket, CLUSTER).range(not_before=LONG_AGO)
     assert found is not None
     assert isinstance(find(bucket, found.earliest), RestorePoint), "the rest of the archive is still offered"
 
@@ -172,9 +172,9 @@ def test_a_time_is_found_and_pinned_on_a_real_store(fresh_store: BackupStore, tm
         path = tmp_path / "store" / fresh_store.bucket / point_key(cluster_id, at, chain_of(START))
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(manifest_of(at, since=START))
-    reader = Archive(store, cluster_id)
+    reader = LogArchive(store, cluster_id)
     assert reader.range(not_before=LONG_AGO) == ArchiveRange(START, minute(1260))
-    assert Archive(store, uuid4()).range(not_before=LONG_AGO) is None
+    assert LogArchive(store, uuid4()).range(not_before=LONG_AGO) is None
 
     point = reader.find(minute(1200.5), not_before=LONG_AGO)
     assert isinstance(point, RestorePoint)

@@ -116,6 +116,22 @@ def test_a_missing_right_is_named_if_it_is_needed(
     assert s3.versions() == ([KEY] if right else []), "nothing is merely hidden"
 
 
+def test_unfinished_uploads_are_deleted_with_their_cluster(s3: VersionedStore) -> None:
+    s3.create()
+    bucket, neighbour = s3.settings.bucket, f"{uuid4()}/archive/segment"
+    for key in (KEY, neighbour):
+        s3.client._create_multipart_upload(bucket, key, {})
+
+    def uploads() -> set[str]:
+        return {upload.object_name for upload in s3.client._list_multipart_uploads(bucket).uploads}
+
+    folder = StoreFolder(StoreClient(s3.settings), BACKUP.cluster_id)
+    folder.abort_uploads(before=datetime(2000, 1, 1, tzinfo=UTC))
+    assert uploads() == {KEY, neighbour}
+    assert folder.delete_all()
+    assert uploads() == {neighbour}
+
+
 def test_a_store_without_versioning_is_cleaned_up_and_emptied(backup_store: BackupStore) -> None:
     store, cluster_id, now = StoreClient(backup_store), uuid4(), datetime.now(UTC)
     write_point(store, cluster_id, now - timedelta(days=3), segments=2)
