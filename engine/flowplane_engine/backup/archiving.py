@@ -7,10 +7,10 @@ would later hide the right ones.
 from __future__ import annotations
 
 import asyncio
-import logging
+import math
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.backup.outcome import TIMEOUT_SECONDS, run_transfer
+from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.node.clock import read_wall_ms
 
 if TYPE_CHECKING:
@@ -18,13 +18,12 @@ if TYPE_CHECKING:
     from flowplane_engine.backup.taking import BackupWriter
     from flowplane_engine.node.node import Node
 
-logger = logging.getLogger(__name__)
-
 # Only a restore point tells an idle cluster from one that cannot reach the store. Each costs a subprocess.
 IDLE_INTERVALS: Final = 15
 # Commands from just before a restore point's time get this long to reach the log.
 _SETTLE_SECONDS: Final = 0.5
-_STOP_SECONDS: Final = 10.0
+# The control plane kills a node 30 s after it has asked it to stop.
+STOP_SECONDS: Final = 20.0
 _READY_POLL_SECONDS: Final = 0.1
 
 
@@ -37,7 +36,7 @@ class Archiver:
         self._writer = writer
         self._interval_ms = interval_seconds * 1000
         self._failure: Reason | None = None
-        self._archived_until = 0
+        self._archived_until = -math.inf
         self._counted_positions: list[int] = []
         self._running: asyncio.Task[None] | None = None
         self._writing: asyncio.Task[None] | None = None
@@ -72,7 +71,7 @@ class Archiver:
         if self._node.is_ready:
             now = read_wall_ms()
             self._writer.count(now)
-            await self._write(now, _STOP_SECONDS)
+            await run_transfer("archive", self._writer.write_point(now, is_urgent=True), STOP_SECONDS)
 
     @property
     def _is_responsible(self) -> bool:
@@ -104,9 +103,9 @@ class Archiver:
         # Counting goes on while a slow store takes several intervals.
         if is_due and (self._writing is None or self._writing.done()):
             await asyncio.sleep(_SETTLE_SECONDS)
-            self._writing = asyncio.create_task(self._write(time, TIMEOUT_SECONDS))
+            self._writing = asyncio.create_task(self._write(time))
 
-    async def _write(self, time: int, seconds: float) -> None:
-        self._failure = await run_transfer("archive", self._writer.write_point(time), seconds)
+    async def _write(self, time: int) -> None:
+        self._failure = await run_transfer("archive", self._writer.write_point(time))
         if self._failure is None:
             self._archived_until = time

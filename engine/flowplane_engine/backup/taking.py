@@ -103,12 +103,12 @@ class BackupWriter:
                     await asyncio.sleep(_RETRY_SECONDS)
                 return await self._write(previous, number)
 
-    async def write_point(self, time: int) -> None:
+    async def write_point(self, time: int, *, is_urgent: bool = False) -> None:
         """Write a restore point for a time that has passed. Raises as `take_backup`."""
         async with self._writing:
             with self._explaining_errors():
                 # In a cluster, another node may have begun a new chain because this one is damaged.
-                known = None if self._node.layout.is_cluster else self._last_written
+                known = self._find_own_newest() if is_urgent or not self._node.layout.is_cluster else None
                 previous = known or await self._find_newest(reads_content=False)
                 # A backup that this call has waited for covers the time, and may have begun a chain after it.
                 if previous is None or not time <= previous.taken_at <= read_wall_ms():
@@ -125,6 +125,11 @@ class BackupWriter:
                 reason = Reason.DISK_FULL if self._node.capacity.disk.is_low else Reason.NODE_FAILED
                 raise TransferFailed(reason) from error
             raise
+
+    def _find_own_newest(self) -> Manifest | None:
+        """Return the manifest that this node has written last, unless another node has archived more since."""
+        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
+        return self._last_written if self._last_written and self._last_written.ends == archived else None
 
     async def _find_newest(self, *, reads_content: bool) -> Manifest | None:
         with self._scratch_folder() as folder:

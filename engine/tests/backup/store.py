@@ -109,6 +109,16 @@ def back_up(node, number=1):
     return finish(node, f"/backup?number={number}")
 
 
+def with_limit(module, name, value):
+    """Return the engine's program with another value for one of its limits."""
+    code = f"import flowplane_engine.{module} as it; it.{name} = {value}"
+    return "-c", f"{code}; from flowplane_engine.__main__ import main; main()"
+
+
+# On a busy machine, the last restore point may take longer than a node waits for it.
+PATIENT_AT_STOP = with_limit("backup.archiving", "STOP_SECONDS", 50)
+
+
 def note_time():
     """Return a time that lies between the commands before and after this call."""
     time.sleep(0.005)

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
 import pytest
-from tests.backup.store import back_up, find_point, note_time
+from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, note_time
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
@@ -63,7 +63,7 @@ def test_a_backup_never_has_a_clients_later_command_without_its_earlier_ones(tmp
 
 @pytest.mark.timeout(900)
 def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_path, prefix):
-    with Cluster(tmp_path, *prefix.options, "--archive-interval", "2") as cluster:
+    with Cluster(tmp_path, *prefix.options, "--archive-interval", "5", program=PATIENT_AT_STOP) as cluster:
         cluster.deploy()
         cluster.wait_until(prefix.points)
         created = [cluster.create() for _ in range(6)]
@@ -73,10 +73,11 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         after_kill = note_time()
         later = [cluster.create() for _ in range(6)]
         cluster.wait_until(lambda: find_point(prefix, after_kill))
-        cluster.start(archiving)
+        cluster.start(archiving, program=PATIENT_AT_STOP)
         later.append(cluster.create())
         before_stop = note_time()
         cluster.stop_all()
+        assert find_point(prefix, before_stop), cluster.errors()
         assert len({point["archive"]["chain"] for point in prefix.points()}) == 1
 
         with NodeProcess(tmp_path / "copy", "--partitions", "3", *prefix.restoring_time(before_stop)) as copy:

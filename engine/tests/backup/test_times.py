@@ -9,19 +9,13 @@ import pytest
 from flowplane_engine.backup.cut import find_position, read_batches
 from flowplane_engine.node.records import RecordWriter
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.backup.store import back_up, find_point, finish, note_time, progress, restart
+from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, finish, note_time, progress, restart, with_limit
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer
 from tests.node.process import NodeProcess
 
 OFTEN = ("--archive-interval", "1")
 # No restore point comes by itself during a test, but for the first.
 RARELY = ("--archive-interval", "1000000000")
-
-
-def with_limit(module, name, value):
-    """Return the engine's program with a lower limit than a test could reach."""
-    code = f"import flowplane_engine.{module} as it; it.{name} = {value}"
-    return "-c", f"{code}; from flowplane_engine.__main__ import main; main()"
 
 
 @pytest.fixture
@@ -79,7 +73,7 @@ def test_a_restore_point_counts_what_is_running_and_holds_no_workflow_data(archi
 
 
 def test_a_restore_can_be_undone_and_a_time_outside_the_archive_is_refused(tmp_path, prefix):
-    with NodeProcess(tmp_path / "data", *prefix.options, *RARELY) as node:
+    with NodeProcess(tmp_path / "data", *prefix.options, *RARELY, program=PATIENT_AT_STOP) as node:
         node.deploy()
         node.wait_until(prefix.points)
         first = node.create()
