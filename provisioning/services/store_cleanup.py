@@ -107,6 +107,7 @@ def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
     # After a forced deletion, the engine runs until its region can remove it.
     has_engine = not is_gone or OrphanKind.CLUSTER in removals
     is_switching_off = not is_gone and not row.archive_days and can_archive(row.release_id) and _is_changing(row)
+    points_from: datetime | None
     if row.archive_days:
         points_from = now - timedelta(days=row.archive_days) - RETENTION_MARGIN
     else:

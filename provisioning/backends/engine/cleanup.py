@@ -15,7 +15,7 @@ from uuid import UUID
 from provisioning.backends.engine import expiry
 from provisioning.backends.engine.archive import day_of
 from provisioning.backends.engine.bucket import MAX_REMOVALS, Bucket, Version
-from provisioning.backends.engine.expiry import ExpiryRules, Listing
+from provisioning.backends.engine.expiry import ExpiryRules, FolderListing
 from provisioning.backends.engine.manifests import (
     DAY,
     MAX_MANIFEST_BYTES,
@@ -64,7 +64,7 @@ class StoreFolder:
         doubtful = (number for number in folders if number in rules.removed or rules.is_abandoned_pin(number))
         backups = {number: self._versions(*folders[number]) for number in doubtful}
         points, later_days = self._oldest_points(rules) if "points" in top else ([], [])
-        listing = Listing(points=points, backups=backups)
+        listing = FolderListing(points=points, backups=backups)
         chains = [name for name in self._folders("archive/") if chain_began_at(name)] if "archive" in top else []
         error_message = ""
         if unused := _unused_chains(chains, listing, rules, has_later_points=bool(later_days)):
@@ -149,8 +149,8 @@ class StoreFolder:
         return manifests
 
     def _with_segments(
-        self, listing: Listing, rules: ExpiryRules, chains: Sequence[str], later_days: Sequence[str]
-    ) -> Listing:
+        self, listing: FolderListing, rules: ExpiryRules, chains: Sequence[str], later_days: Sequence[str]
+    ) -> FolderListing:
         """Add the segments of these chains that have expired, and the remaining points that prove it."""
         segments: list[Version] = []
         for name in chains:
@@ -174,7 +174,9 @@ class StoreFolder:
         return [version for path in paths for version in self._bucket.versions(self._prefix + path)]
 
 
-def _unused_chains(chains: Sequence[str], listing: Listing, rules: ExpiryRules, *, has_later_points: bool) -> list[str]:
+def _unused_chains(
+    chains: Sequence[str], listing: FolderListing, rules: ExpiryRules, *, has_later_points: bool
+) -> list[str]:
     """Return the chains that may have expired segments.
 
     Points that are not listed probably name the chains of the retention's first day and after. Those chains wait until

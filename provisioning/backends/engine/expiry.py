@@ -58,7 +58,7 @@ class ExpiryRules:
 
 
 @dataclass(frozen=True, slots=True)
-class Listing:
+class FolderListing:
     """Objects of one cluster. Any may be left out, but a listing with segments needs all points and manifests.
 
     Attributes:
@@ -74,12 +74,12 @@ class Listing:
     has_unreadable_manifest: bool = False
 
 
-def expired_objects(listing: Listing, rules: ExpiryRules) -> list[Version]:
+def expired_objects(listing: FolderListing, rules: ExpiryRules) -> list[Version]:
     """Return what may be deleted now, points first. A key of an unknown form is never returned."""
     return [*expired_points(listing, rules), *expired_backups(listing, rules), *expired_segments(listing, rules)]
 
 
-def expired_points(listing: Listing, rules: ExpiryRules) -> list[Version]:
+def expired_points(listing: FolderListing, rules: ExpiryRules) -> list[Version]:
     """Return the points before the retention, oldest first. An engine continues from the newest, so that one stays."""
     points = [(point, version) for version in listing.points if (point := parse_point(version.key))]
     points.sort(key=lambda pair: pair[0])
@@ -87,7 +87,7 @@ def expired_points(listing: Listing, rules: ExpiryRules) -> list[Version]:
     return [version for point, version in points if not rules.keeps_point(point) and point.taken_at != newest_at]
 
 
-def expired_backups(listing: Listing, rules: ExpiryRules) -> list[Version]:
+def expired_backups(listing: FolderListing, rules: ExpiryRules) -> list[Version]:
     """Return what is left of removed backups, such as their old versions, and abandoned pins."""
 
     def is_expired(number: int, version: Version) -> bool:
@@ -97,7 +97,7 @@ def expired_backups(listing: Listing, rules: ExpiryRules) -> list[Version]:
     return [version for number, found in listing.backups.items() for version in found if is_expired(number, version)]
 
 
-def expired_segments(listing: Listing, rules: ExpiryRules) -> list[Version]:
+def expired_segments(listing: FolderListing, rules: ExpiryRules) -> list[Version]:
     """Return the segments that no listed point or manifest needs."""
     if listing.has_unreadable_manifest or rules.is_backing_up:
         return []

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from provisioning.backends.engine import cleanup
 from provisioning.backends.engine.bucket import Version
 from provisioning.backends.engine.cleanup import StoreFolder
-from provisioning.backends.engine.expiry import ExpiryRules, Listing, expired_objects
+from provisioning.backends.engine.expiry import ExpiryRules, FolderListing, expired_objects
 from provisioning.backends.engine.manifests import parse_manifest, parse_point, parse_segment
 from tests.provisioning.fake_bucket import FakeBucket, chain_of, long_archive, manifest_of, point_key, segment_key
 
@@ -59,7 +59,7 @@ ALL_POINTS = " ".join(POINTS)
 )
 def test_what_expires(points, manifests, rules, expired):
     contents = [manifest_of(NOW, since=BEGAN[name], segments=n) for name, ns in (manifests or {}).items() for n in ns]
-    listing = Listing(
+    listing = FolderListing(
         points=[Version(POINTS[name]) for name in points.split()] + [Version(f"{CLUSTER}/points/2020-01-01/notes")],
         segments=[*map(Version, SEGMENTS.values()), Version(f"{CLUSTER}/archive/{chain_of(ago(100))}/notes")],
         manifests=[manifest for content in contents if (manifest := parse_manifest(content, of="a backup"))],
@@ -80,7 +80,7 @@ def test_what_expires(points, manifests, rules, expired):
     ],
 )
 def test_only_removed_backups_and_abandoned_pins_expire(number, hours, rows, is_expired):
-    listing = Listing(backups={number: [Version("manifest.json", modified_at=ago(hours))]})
+    listing = FolderListing(backups={number: [Version("manifest.json", modified_at=ago(hours))]})
     assert bool(expired_objects(listing, ExpiryRules(NOW, pinned_numbers=[PIN], **rows))) == is_expired
 
 
