@@ -66,7 +66,7 @@ def test_a_point_in_time_can_be_copied_and_restored_and_the_restore_undone(stack
 
     assert cluster.archive(cluster.archive()["latest"])["point"]["counts"]["instances"] == 2
     refused = customer.request("POST", f"{cluster.path}/restore-to-time", {"as_of": too_early})
-    assert (refused.status_code, refused.json()["error"]["code"]) == (409, "time_not_restorable")
+    assert (refused.status_code, refused.json()["code"]) == (409, "time_not_restorable")
     with running_cluster(stack, customer, from_cluster=cluster.id, as_of=with_four) as copy:
         assert copy.client.complete_waiting() == {4}
 
