@@ -15,7 +15,7 @@ from uuid import UUID
 from provisioning.backends.engine import expiry
 from provisioning.backends.engine.archive import day_of
 from provisioning.backends.engine.bucket import MAX_REMOVALS, Bucket, Version
-from provisioning.backends.engine.expiry import ExpiryRules, Listing
+from provisioning.backends.engine.expiry import ExpiryRules, FolderListing
 from provisioning.backends.engine.manifests import (
     DAY,
     MAX_MANIFEST_BYTES,
@@ -38,7 +38,7 @@ class CleanupPlan:
     Attributes:
         has_more: more expires as soon as these objects are gone.
         has_points: restore points remain.
-        has_chains: the archive had segments, or may have had.
+        has_chains: the folder had segments before this cleanup.
         has_recent: something remains only because an engine or a request may still be working on it.
         error_message: why no segment can be deleted, or "".
     """
@@ -64,7 +64,7 @@ class StoreFolder:
         doubtful = (number for number in folders if number in rules.removed or rules.is_abandoned_pin(number))
         backups = {number: self._versions(*folders[number]) for number in doubtful}
         points, later_days = self._oldest_points(rules) if "points" in top else ([], [])
-        listing = Listing(points=points, backups=backups)
+        listing = FolderListing(points=points, backups=backups)
         chains = [name for name in self._folders("archive/") if chain_began_at(name)] if "archive" in top else []
         error_message = ""
         if unused := _unused_chains(chains, listing, rules, has_later_points=bool(later_days)):
@@ -98,7 +98,13 @@ class StoreFolder:
         """Delete up to `limit` objects of any kind. Return True if that was all."""
         versions = list(islice(self._bucket.versions(self._prefix), limit + 1))
         self.delete(versions[:limit])
+        if len(versions) <= limit:
+            self.abort_uploads()
         return len(versions) <= limit
+
+    def abort_uploads(self, *, before: datetime | None = None) -> None:
+        """Delete the parts of uploads that a killed engine left unfinished. They hold workflow data too."""
+        self._bucket.abort_uploads(self._prefix, before=before)
 
     def is_empty(self) -> bool:
         """Return whether the store holds nothing of the cluster, not even an old version or a delete marker."""
@@ -143,8 +149,8 @@ class StoreFolder:
         return manifests
 
     def _with_segments(
-        self, listing: Listing, rules: ExpiryRules, chains: Sequence[str], later_days: Sequence[str]
-    ) -> Listing:
+        self, listing: FolderListing, rules: ExpiryRules, chains: Sequence[str], later_days: Sequence[str]
+    ) -> FolderListing:
         """Add the segments of these chains that have expired, and the remaining points that prove it."""
         segments: list[Version] = []
         for name in chains:
@@ -168,7 +174,9 @@ class StoreFolder:
         return [version for path in paths for version in self._bucket.versions(self._prefix + path)]
 
 
-def _unused_chains(chains: Sequence[str], listing: Listing, rules: ExpiryRules, *, has_later_points: bool) -> list[str]:
+def _unused_chains(
+    chains: Sequence[str], listing: FolderListing, rules: ExpiryRules, *, has_later_points: bool
+) -> list[str]:
     """Return the chains that may have expired segments.
 
     Points that are not listed probably name the chains of the retention's first day and after. Those chains wait until
