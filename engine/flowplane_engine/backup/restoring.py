@@ -99,6 +99,7 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     states = {} if joins and not _is_fetched(versions, requested) else await _load(versions, settings, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
+    folder.raise_format(max((state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.content)
     try:
@@ -128,7 +129,9 @@ async def _load(versions: DataVersions, settings: Settings, requested: Origin) -
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     lowest = int(settings.layout.is_cluster)
     return {
-        partition: SavedState(max(replay.position, lowest), replay.engine.snapshot(), replay.engine.state.now)
+        partition: SavedState(
+            max(replay.position, lowest), replay.engine.snapshot(), replay.engine.state.now, replay.engine.state.format
+        )
         for partition, replay in replays.items()
     }
 

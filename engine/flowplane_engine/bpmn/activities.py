@@ -1,4 +1,4 @@
-"""Reads jobs, user tasks, scripts, calls and loops from the extension elements of activities."""
+"""Reads jobs, user tasks, scripts, decisions, calls and loops from the extension elements of activities."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.bpmn.graph import Behavior, Call, Job, Loop, Mapping
+from flowplane_engine.bpmn.graph import Behavior, Call, DecisionCall, Job, Loop, Mapping
 from flowplane_engine.bpmn.source import NULL
 from flowplane_engine.feel import Expression
 
@@ -23,6 +23,7 @@ MAX_TARGET_PARTS = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 # These are meant for a task interface, so ordinary user task workers do not receive them.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
+FORM_KEY_HEADER = "io.camunda.zeebe:formKey"
 _USER_TASK_HEADERS = {
     "assignmentDefinition": ("assignee", "candidateGroups", "candidateUsers"),
     "taskSchedule": ("dueDate", "followUpDate"),
@@ -51,7 +52,7 @@ def read_mappings(source: Source, xml: XmlElement, direction: str) -> list[Mappi
 def read_job_task(source: Source, xml: XmlElement, element: Element) -> None:
     """Configure an element as a job of the type that its extension specifies."""
     if document.extension(xml, "calledDecision") is not None:
-        source.problems.add(xml, "calls a decision, which is not supported yet")
+        source.problems.add(xml, "calls a decision, which only a business rule task can")
         return
     definition = document.extension(xml, "taskDefinition")
     job_type = "" if definition is None else document.attribute(definition, "type")
@@ -61,10 +62,27 @@ def read_job_task(source: Source, xml: XmlElement, element: Element) -> None:
     element.job = _read_job(source, xml, source.read_value(xml, "a job type", job_type))
 
 
+def read_business_rule_task(source: Source, xml: XmlElement, element: Element) -> None:
+    """Configure a business rule task to evaluate a decision, or as a job."""
+    called = document.extension(xml, "calledDecision")
+    if called is None:
+        read_job_task(source, xml, element)
+        return
+    decision_id, name = document.attribute(called, "decisionId"), document.attribute(called, "resultVariable")
+    if not decision_id or not name:
+        source.problems.add(xml, "needs a decision id and a result variable")
+    if document.attribute(called, "bindingType") not in ("", "latest"):
+        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
+    element.behavior = Behavior.DECIDE
+    element.decision = DecisionCall(source.read_value(xml, "a decision id", decision_id), name)
+
+
 def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
     """Configure an element as a user task: a job with the assignment in its headers."""
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
+    if (form := document.extension(xml, "formDefinition")) is not None:
+        element.job.form_id = document.attribute(form, "formId")
     for extension_name, names in _USER_TASK_HEADERS.items():
         extension = document.extension(xml, extension_name)
         for name in names if extension is not None else ():

@@ -1,4 +1,4 @@
-"""Parses BPMN XML without loading external resources, and provides accessors for its elements.
+"""Parses models' XML without loading external resources, and provides accessors for its elements.
 
 Attributes and text are stripped of surrounding whitespace, which editors and users often add.
 """
@@ -32,20 +32,20 @@ _DOCUMENT_TYPE = re.compile(rb"(?:(?:<\?.*?\?>|<!--.*?-->)\s*+)*+<!DOCTYPE", re.
 
 
 class DocumentError(ValueError):
-    """Bytes that are not a BPMN file, or one that is refused unread."""
+    """Bytes that are not XML, or one that is refused unread."""
 
 
-def parse(xml: bytes) -> XmlElement:
-    """Return the root element of a BPMN file.
+def parse_xml(xml: bytes) -> XmlElement:
+    """Return the root element of a file.
 
     Raises:
-        DocumentError: It is not XML or not BPMN, or it declares a document type.
+        DocumentError: It is not XML, or it declares a document type.
     """
     xml, encoding = _detect_encoding(xml)
     if not xml:
         raise DocumentError("The file is empty.")
     if xml.startswith(b"{"):
-        raise DocumentError("The file is JSON (perhaps a form), not a BPMN 2.0 file.")
+        raise DocumentError("The file is JSON, not BPMN or DMN. If it is a form, its name must end in .form.")
     parser = etree.XMLParser(
         encoding=encoding,
         resolve_entities=False,
@@ -65,11 +65,12 @@ def parse(xml: bytes) -> XmlElement:
         raise DocumentError(f"The file is not valid XML: {error.msg}.") from None
     if root is None or root.getroottree().docinfo.doctype:
         raise DocumentError("The file has a document type declaration (DOCTYPE), which is not allowed.")
-    if _DECISIONS in root.tag:
-        raise DocumentError("The file has decisions (DMN), which are not supported yet.")
-    if root.tag != f"{BPMN}definitions":
-        raise DocumentError(f"The file is not a BPMN 2.0 file: its root element is {root.tag!r}.")
     return root
+
+
+def has_decisions(root: XmlElement) -> bool:
+    """Return whether a file is DMN, of any version."""
+    return _DECISIONS in root.tag
 
 
 def _detect_encoding(xml: bytes) -> tuple[bytes, str | None]:

@@ -50,7 +50,7 @@ MAX_NESTED_SUBPROCESSES = 50
 _DETAILS = {
     "serviceTask": activities.read_job_task,
     "sendTask": activities.read_job_task,
-    "businessRuleTask": activities.read_job_task,
+    "businessRuleTask": activities.read_business_rule_task,
     "scriptTask": activities.read_script_task,
     "userTask": activities.read_user_task,
     "callActivity": activities.read_call,

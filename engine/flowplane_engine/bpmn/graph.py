@@ -33,6 +33,7 @@ class Behavior(Enum):
     SCOPE = "holds elements of its own"
     LOOP = "repeats the activity in it"
     CALL = "runs another process"
+    DECIDE = "evaluates a decision"
     THROW = "makes an event happen"
 
 
@@ -93,12 +94,13 @@ class Mapping:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A job definition. `computed_headers` are evaluated when the job is created."""
+    """A job definition. `computed_headers` are evaluated when the job is created. `form_id` is a user task's form."""
 
     type: Expression
     retries: Expression
     headers: bytes = b"{}"
     computed_headers: dict[str, Expression] = field(default_factory=dict)
+    form_id: str = ""
 
 
 @dataclass(slots=True, eq=False)
@@ -113,6 +115,14 @@ class Call:
     process_id: Expression
     returns_all_variables: bool = True
     passes_all_variables: bool = True
+
+
+@dataclass(slots=True, eq=False)
+class DecisionCall:
+    """The decision that a business rule task evaluates, and the variable for its result."""
+
+    decision_id: Expression
+    result_name: str
 
 
 @dataclass(slots=True, eq=False)
@@ -182,6 +192,7 @@ class Element:
     loop: Loop | None = None
     job: Job | None = None
     call: Call | None = None
+    decision: DecisionCall | None = None
     reads_variables: bool = True
 
     def __repr__(self) -> str:

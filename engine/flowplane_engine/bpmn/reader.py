@@ -24,23 +24,30 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.document import XmlElement
 
-__all__ = ["MAX_BYTES", "ModelError", "read_resource", "restore_process"]
+__all__ = ["MAX_BYTES", "ModelError", "parse_new_file", "read_processes", "restore_process"]
 
 MAX_BYTES = 4 * 1024 * 1024
 
 
-def read_resource(xml: bytes) -> list[Process]:
+def parse_new_file(xml: bytes) -> XmlElement:
+    """Return the root element of a new file. Raises `ModelError`."""
+    if len(xml) > MAX_BYTES:
+        raise ModelError([f"The file has {len(xml):,} bytes; at most {MAX_BYTES:,} are allowed."])
+    try:
+        return document.parse_xml(xml)
+    except document.DocumentError as error:
+        raise ModelError([str(error)]) from None
+
+
+def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
     """Return all executable processes of a new file, without key and version.
 
     Raises:
         ModelError: The file cannot be deployed.
     """
-    if len(xml) > MAX_BYTES:
-        raise ModelError([f"The file has {len(xml):,} bytes; at most {MAX_BYTES:,} are allowed."])
-    try:
-        source = Source(document.parse(xml), is_new=True)
-    except document.DocumentError as error:
-        raise ModelError([str(error)]) from None
+    if root.tag != f"{document.BPMN}definitions":
+        raise ModelError([f"The file is neither BPMN 2.0 nor DMN: its root element is {root.tag!r}."])
+    source = Source(root, is_new=True)
     executable = _find_executable(source.processes)
     if not executable:
         source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
@@ -59,7 +66,7 @@ def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key
     Raises:
         LookupError: The file has no such process.
     """
-    source = Source(document.parse(xml), is_new=False)
+    source = Source(document.parse_xml(xml), is_new=False)
     for process_xml in source.processes:
         if document.attribute(process_xml, "id") == process_id:
             process = Process(process_id, key, version, xml, element_ids=list(element_ids))

@@ -47,6 +47,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         token: names its process, so that a call never reaches a successor or a second node of that id.
         pauses_appends: it asks all leaders to wait with their appends, until it has found the ends of all logs.
         is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
+        max_format: the highest data format that it reads.
     """
 
     node_id: int
@@ -58,6 +59,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     version: str = ""
     pauses_appends: bool = False
     is_short_of_disk: bool = False
+    max_format: int = 2
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

@@ -48,6 +48,11 @@ class Leadership:
         """Whether any node that stores the logs has too little space."""
         return any(node.is_short_of_disk for node in self._nodes if node.node_id < self._layout.replicas)
 
+    @property
+    def common_format(self) -> int:
+        """The highest data format that all running nodes read."""
+        return min(node.max_format for node in self._nodes)
+
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
         load, ranks = self._count_load(), {}

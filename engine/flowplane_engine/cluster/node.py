@@ -24,6 +24,7 @@ from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.layout import FORMAT
 from flowplane_engine.node.management import HttpResponse
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.node.problems import Problem
@@ -78,6 +79,7 @@ class ClusterNode(Node):
         self._has_news = asyncio.Event()
         for replica in replicas.values():
             replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
+            replica.partition.find_common_format = lambda: self._leadership.common_format
 
     # See `Node` -------------------------------------------------------------------------------------------------------
 
@@ -207,6 +209,7 @@ class ClusterNode(Node):
             version=__version__,
             pauses_appends=self._pauses_appends,
             is_short_of_disk=self.capacity.shortage in {Shortage.DISK_LOW, Shortage.DISK_FULL},
+            max_format=FORMAT,
         )
 
     async def _tick(self) -> None:

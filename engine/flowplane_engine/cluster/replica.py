@@ -213,6 +213,7 @@ class ClusterReplica(Replica):
             if (record := self.log.accept(message)) is not None:
                 replay.apply(record)
                 self.snapshotting.record_written(len(record))
+        self._folder.raise_format(self.state.format)
         if replay.is_between_batches:
             self._take_snapshot_if_due(replay.position)
         if self.log.last_position == before:

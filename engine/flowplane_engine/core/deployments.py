@@ -1,69 +1,139 @@
-"""Versions of processes: deploys new ones, and finds those that are deployed."""
+"""Versions of processes, decisions and forms: deploys new ones, and finds those that are deployed."""
 
 from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import astuple
 
-from flowplane_engine.bpmn.graph import EventType
-from flowplane_engine.bpmn.reader import ModelError, read_resource
-from flowplane_engine.core.events import ProcessDeployed, WaitEnded
+from flowplane_engine.bpmn.graph import EventType, Process
+from flowplane_engine.bpmn.reader import ModelError
+from flowplane_engine.core.events import DECISIONS_FORMAT, FormatRaised, ProcessDeployed, ResourceDeployed, WaitEnded
+from flowplane_engine.core.files import Form, read_models
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.requests import AddProcess
+from flowplane_engine.core.requests import AddDecisions, AddForm, AddProcess
 from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.dmn.model import DecisionFile
 from flowplane_engine.feel import Context, EvaluationError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.bpmn.graph import Process
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
+    from flowplane_engine.core.requests import AddResource
     from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.dmn.model import Decision
+
+
+Model: TypeAlias = Process | DecisionFile | Form
+_KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
 
 
 @dataclass(frozen=True, slots=True)
-class DeployedProcess:
-    """A process of a deployment. Its version is an older one when its file has not changed since."""
+class Deployed:
+    """A process, DMN file or form of a deployment. Its version is an older one when its file has not changed since."""
 
-    process: Process
+    model: Process | DecisionFile | AddForm
     resource_name: str
 
 
 class Deployments:
-    """The process versions of a partition."""
+    """The deployed versions of a partition."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
-        """Deploy files atomically.
+    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int) -> list[Deployed]:
+        """Deploy files atomically. `max_format` is the highest data format that all nodes read.
 
         Raises:
             CommandRejected: one of them cannot be deployed.
         """
-        read: list[tuple[str, Process]] = []
-        for name, xml in resources:
+        read: list[tuple[str, Model]] = []
+        for name, content in resources:
             try:
-                read += [(name, process) for process in read_resource(xml)]
+                read += [(name, model) for model in read_models(name, content)]
             except ModelError as error:
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
-        changed = [(name, process) for name, process in read if not self._is_known(process)]
-        _check_deployment([process for _, process in read], [process for _, process in changed])
-        waits = {process.id: self._plan_start_events(name, process) for name, process in changed}
-        for name, process in changed:
-            self._install(name, process, waits[process.id])
-        return [DeployedProcess(self._state.latest[process.id], name) for name, process in read]
+        changed = [(name, model) for name, model in read if not self._is_known(model)]
+        _check_deployment([model for _, model in read], [model for _, model in changed])
+        waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
+        if any(_needs_decisions_format(model) for _, model in changed):
+            self._raise_format(max_format)
+        for name, model in changed:
+            if isinstance(model, Process):
+                self._install(name, model, waits[model.id])
+            else:
+                self._install_resource(model)
+        return [Deployed(self._find_latest(model), name) for name, model in read]
 
-    def _is_known(self, process: Process) -> bool:
-        latest = self._state.latest.get(process.id)
-        return latest is not None and latest.xml == process.xml
+    def _find_latest(self, model: Model) -> Process | DecisionFile | AddForm:
+        match model:
+            case Process():
+                return self._state.latest[model.id]
+            case DecisionFile():
+                return self._state.resources.latest_files[model.id]
+            case Form():
+                return self._state.resources.latest_forms[model.id]
+
+    def _is_known(self, model: Model) -> bool:
+        try:
+            latest = self._find_latest(model)
+        except KeyError:
+            return False
+        if isinstance(latest, DecisionFile):
+            # Another file may have taken over one of its decisions.
+            decisions = self._state.resources.latest_decisions
+            if any(decisions[decision.id] is not decision for decision in latest.decisions):
+                return False
+        return _content_of(latest) == _content_of(model)
+
+    def _raise_format(self, max_format: int) -> None:
+        if self._state.format >= DECISIONS_FORMAT:
+            return
+        if max_format < DECISIONS_FORMAT:
+            reason = "Decisions and forms need release 1.2.0 on all nodes. Deploy them when the upgrade has finished."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
+
+    def _install_resource(self, model: DecisionFile | Form) -> None:
+        deployed, key = self._state.resources, self._state.next_key()
+        resource: AddResource
+        if isinstance(model, Form):
+            resource = AddForm(key, _next_version(deployed.latest_forms.get(model.id)), model.content, model.id)
+        else:
+            decisions = {
+                decision.id: (key + index, _next_version(deployed.latest_decisions.get(decision.id)))
+                for index, decision in enumerate(model.decisions)
+            }
+            version = _next_version(deployed.latest_files.get(model.id))
+            resource = AddDecisions(key + len(decisions), version, model.xml, decisions)
+        self.add_resource(resource)
+        self._tokens.send(ALL_OTHERS, resource)
+
+    def add_resource(self, resource: AddResource) -> None:
+        """Add a version of a DMN file or a form."""
+        if resource.key not in self._state.resources.by_key:
+            self._tokens.emit(ResourceDeployed(resource))
+
+    def find_decision(self, decision_id: str, decision_key: int) -> Decision:
+        """Return the version with this key, or else the latest one.
+
+        Raises:
+            CommandRejected: there is none.
+        """
+        deployed = self._state.resources
+        decision = deployed.decisions.get(decision_key) if decision_key else deployed.latest_decisions.get(decision_id)
+        if decision is None:
+            description = f"key {decision_key}" if decision_key else f"id {decision_id!r}"
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the {description} is deployed.")
+        return decision
 
     def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
         """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
@@ -93,7 +163,7 @@ class Deployments:
         if previous is not None:
             for wait in state.instances[previous.key].waits:
                 self._tokens.emit(WaitEnded(wait.key))
-        key, version = state.next_key(), previous.version + 1 if previous is not None else 1
+        key, version = state.next_key(), _next_version(previous)
         request = AddProcess(
             key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
         )
@@ -128,19 +198,34 @@ class Deployments:
         return process
 
 
-def _check_deployment(processes: list[Process], changed: list[Process]) -> None:
+def _next_version(previous: Process | DecisionFile | Decision | AddForm | None) -> int:
+    return 1 if previous is None else previous.version + 1
+
+
+def _content_of(model: Model | AddForm) -> bytes:
+    return model.content if isinstance(model, Form | AddForm) else model.xml
+
+
+def _needs_decisions_format(model: Model) -> bool:
+    return not isinstance(model, Process) or any(element and element.decision for element in model.elements)
+
+
+def _check_deployment(models: list[Model], changed: list[Model]) -> None:
     """Validate the files of a deployment against each other.
 
     Raises:
         CommandRejected: they cannot be deployed together.
     """
     problem = ""
-    counts = Counter(process.id for process in processes)
-    if not processes:
+    counts = Counter((_KINDS[type(model)], model.id) for model in models)
+    counts.update(("decisions", it.id) for file in models if isinstance(file, DecisionFile) for it in file.decisions)
+    if not models:
         problem = "The deployment has no files."
     elif repeated := [name for name, count in counts.items() if count > 1]:
-        problem = f"Two processes of the deployment have the same id: {', '.join(repeated)}."
-    elif sum(len(process.xml) for process in changed) > MAX_DEPLOYED_BYTES:
+        kind = repeated[0][0]
+        ids = ", ".join(model_id for other, model_id in repeated if other == kind)
+        problem = f"Two {kind} of the deployment have the same id: {ids}."
+    elif sum(len(_content_of(model)) for model in changed) > MAX_DEPLOYED_BYTES:
         problem = (
             "The deployment has too many processes for the size of its files: each process is stored with its whole "
             f"file, which can be at most {MAX_DEPLOYED_BYTES // MEGABYTE} MB in one deployment. Deploy fewer at a time."

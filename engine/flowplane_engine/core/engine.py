@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, assert_never
 from flowplane_engine.core import requests
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
-from flowplane_engine.core.deployments import DeployedProcess, Deployments
+from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.events import (
+    DECISIONS_FORMAT,
     ClockSetBack,
     IncidentReason,
     JobReleased,
@@ -37,17 +38,21 @@ from flowplane_engine.core.repair import Activation, Repair
 from flowplane_engine.core.snapshot import load_state, save_state
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
+from flowplane_engine.dmn.evaluation import evaluate
+from flowplane_engine.feel import Context, decode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.dmn.evaluation import Evaluation
+    from flowplane_engine.dmn.model import Decision
 
 __all__ = [
     "Activation",
     "CommandRejected",
-    "DeployedProcess",
+    "Deployed",
     "DueItemFailed",
     "Engine",
     "FinishedInstance",
@@ -244,6 +249,9 @@ class Engine:
             case requests.AddProcess():
                 self._tokens.written_bytes += len(request.xml)
                 self._deployments.add(request)
+            case requests.AddDecisions() | requests.AddForm():
+                self._tokens.written_bytes += len(request.content)
+                self._deployments.add_resource(request)
             case requests.Subscribe():
                 self._messages.subscribe(request)
             case requests.Unsubscribe():
@@ -264,11 +272,16 @@ class Engine:
 
     # Processes ------------------------------------------------------------------------------------------------------
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
-        """Deploy files atomically. A process whose file has not changed keeps its version."""
-        deployed = self._deployments.deploy(resources)
+    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int = DECISIONS_FORMAT) -> list[Deployed]:
+        """Deploy files atomically. What has not changed keeps its version."""
+        deployed = self._deployments.deploy(resources, max_format)
         self._execution.run()
         return deployed
+
+    def evaluate_decision(self, decision_id: str, decision_key: int, variables: bytes) -> tuple[Decision, Evaluation]:
+        """Evaluate a decision by its key, or else its latest version. This changes nothing."""
+        decision = self._deployments.find_decision(decision_id, decision_key)
+        return decision, evaluate(decision, Context(decode_json(variables), self.state.now))
 
     # Process instances ----------------------------------------------------------------------------------------------
 

@@ -11,10 +11,11 @@ are JSON documents, stored as they came.
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import Final
 
 import msgspec
 
-from flowplane_engine.core.requests import PartitionRequest, Subscribe
+from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
 
 
 class Step(IntEnum):
@@ -43,6 +44,7 @@ class IncidentReason(IntEnum):
     PROCESS_NOT_FOUND = 4
     INTERNAL = 5
     LIMIT = 6
+    DECISION_NOT_FOUND = 7
 
 
 class Event(msgspec.Struct, array_like=True, gc=False, tag_field="event"):
@@ -343,6 +345,23 @@ class MessageReturned(Event, tag=35):
 
     key: int
     process_id: str
+
+
+# Only data of format 3 has the following events.
+
+DECISIONS_FORMAT: Final = 3
+
+
+class FormatRaised(Event, tag=36):
+    """The data now needs a release that reads this format. An earlier one stops here, before it misreads a model."""
+
+    format: int
+
+
+class ResourceDeployed(Event, tag=37):
+    """A version of a DMN file or a form. Its key is higher than those of its decisions."""
+
+    resource: AddResource
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

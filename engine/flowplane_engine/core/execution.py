@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 import msgspec
 
+from flowplane_engine.bpmn.activities import FORM_KEY_HEADER
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
@@ -36,6 +37,7 @@ from flowplane_engine.core.limits import (
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings, read_retries
 from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, EvaluationError, as_text, decode_json, encode_json
 
 if TYPE_CHECKING:
@@ -73,6 +75,7 @@ class Execution:
             Behavior.SCOPE: self._plan_scope,
             Behavior.LOOP: self._loops.plan,
             Behavior.CALL: self._plan_call,
+            Behavior.DECIDE: self._plan_decision,
             Behavior.THROW: self._plan_throw,
         }
 
@@ -160,12 +163,29 @@ class Execution:
             values = {name: value.evaluate(context) for name, value in job.computed_headers.items()}
             computed = {name: as_text(value) for name, value in values.items() if value is not None}
             headers = documents.merge(job.headers, encode_json(computed))
+        if job.form_id and (form := self._state.resources.latest_forms.get(job.form_id)):
+            headers = documents.merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
 
         def create() -> None:
             self._tokens.written_bytes += len(type_) + len(headers)
             self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
 
         return create
+
+    def _plan_decision(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        call = element.decision
+        assert call is not None
+        decision_id: str = call.decision_id.evaluate(context, "string")
+        decision = self._state.resources.latest_decisions.get(decision_id)
+        if decision is None:
+            reason = f"No decision with the id {decision_id!r} is deployed."
+            raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
+        evaluation = evaluate(decision, context)
+        if evaluation.failure:
+            raise CannotContinue(IncidentReason.EVALUATION, evaluation.failure)
+        result = encode_json({call.result_name: evaluation.result})
+        require_room(instance, result)
+        return lambda: self._tokens.complete(instance, result)
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
         start, first = element.start, instance.first_child

@@ -65,4 +65,25 @@ class DeliverSignal(_Request, tag=6):
     variables: bytes
 
 
-PartitionRequest: TypeAlias = AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal
+class AddDecisions(_Request, tag=7):
+    """The first partition has deployed a DMN file. `decisions` has each decision's key and version, by its id."""
+
+    key: int
+    version: int
+    content: bytes
+    decisions: dict[str, tuple[int, int]]
+
+
+class AddForm(_Request, tag=8):
+    """The first partition has deployed a form."""
+
+    key: int
+    version: int
+    content: bytes
+    form_id: str
+
+
+AddResource: TypeAlias = AddDecisions | AddForm
+PartitionRequest: TypeAlias = (
+    AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal | AddResource
+)

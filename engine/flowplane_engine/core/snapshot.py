@@ -27,7 +27,7 @@ from flowplane_engine.core.instances import (
     Timer,
 )
 from flowplane_engine.core.outbox import Outbox
-from flowplane_engine.core.requests import PartitionRequest, Subscribe
+from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
 from flowplane_engine.core.state import State
 
 if TYPE_CHECKING:
@@ -162,6 +162,8 @@ class _Tables(_Row):
     messages: list[bytes]
     other_partitions: list[_PartitionRow] = []
     remote_subscriptions: list[bytes] = []
+    format: int = 1
+    resources: list[AddResource] = []
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -215,6 +217,8 @@ def save_state(state: State) -> bytes:
                 for other, outbox in state.outboxes.items()
             ],
             _pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
+            state.format,
+            list(state.resources.by_key.values()),
         )
     )
 
@@ -279,6 +283,9 @@ def load_state(data: bytes) -> State:
     """Return the state that was saved."""
     tables = _decode(data)
     state = State(tables.partition, len(tables.other_partitions) + 1)
+    state.format = tables.format
+    for resource in tables.resources:
+        state.resources.add(resource)
     for other in tables.other_partitions:
         state.received[other.partition] = other.received
         state.outboxes[other.partition] = Outbox(other.sent, deque(other.pending))

@@ -27,6 +27,7 @@ from flowplane_engine.core.instances import (
 )
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
+from flowplane_engine.core.resources import Resources
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,6 +55,9 @@ class State:
         self.last_key = partition << PARTITION_SHIFT
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
         self.now = 1
+        # The lowest data format that can hold this state, apart from the layout.
+        self.format = 1
+        self.resources = Resources()
         self.processes: dict[int, Process] = {}
         self.latest: dict[str, Process] = {}
         self.instances: dict[int, ElementInstance] = {}
@@ -135,6 +139,8 @@ class State:
             e.RemoteSubscribed: self._add_remote_subscription,
             e.RemoteUnsubscribed: self._remove_remote_subscription,
             e.MessageReturned: self._return_message,
+            e.FormatRaised: self._raise_format,
+            e.ResourceDeployed: self._deploy_resource,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
@@ -144,6 +150,14 @@ class State:
             self.last_key = event.key
         process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
         self.add_process(process, event.resource_name, event.start_messages)
+
+    def _raise_format(self, event: e.FormatRaised) -> None:
+        self.format = event.format
+
+    def _deploy_resource(self, event: e.ResourceDeployed) -> None:
+        if partition_of_key(event.resource.key) == self.partition:
+            self.last_key = event.resource.key
+        self.resources.add(event.resource)
 
     def add_process(self, process: Process, resource_name: str, start_messages: dict[str, int]) -> None:
         """Add a process version, which is the latest one."""

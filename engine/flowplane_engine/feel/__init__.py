@@ -6,6 +6,7 @@ from flowplane_engine.feel.expression import Expression
 from flowplane_engine.feel.temporal_arithmetic import due_time
 from flowplane_engine.feel.temporal_text import parse_temporal
 from flowplane_engine.feel.text import as_text, check_size, decode_json, encode_json
+from flowplane_engine.feel.unary_tests import UnaryTests
 from flowplane_engine.feel.values import type_name
 
 __all__ = [
@@ -13,6 +14,7 @@ __all__ = [
     "EvaluationError",
     "Expression",
     "FeelSyntaxError",
+    "UnaryTests",
     "as_text",
     "check_size",
     "decode_json",

@@ -34,10 +34,12 @@ MAX_HEIGHT = 250
 class Compiler:
     """Compiles one expression."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, scope_names: set[str] | None = None) -> None:
+        """With `scope_names`, the expression is evaluated in a `Scope` that has these, instead of in a `Context`."""
         self._text = text.strip()
         self._height = 0
-        self._defined: list[set[str]] = []  # the names that the expression itself defines, from outside to inside
+        # The names that scopes define, from outside to inside.
+        self._defined: list[set[str]] = [scope_names] if scope_names else []
         self._uses_partial = False
         self._count = 0
         self._makes_data = False

@@ -1,28 +1,24 @@
-"""Calls that deploy processes."""
+"""Calls that deploy files."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.bpmn.graph import Process
+from flowplane_engine.core.requests import AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
 from flowplane_engine.gateway.protocol import gateway
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
-    from flowplane_engine.core.engine import DeployedProcess
+    from flowplane_engine.core.engine import Deployed
+    from flowplane_engine.dmn.model import Decision
     from flowplane_engine.node.partition import Partition
-
-# Other kinds of files that modellers deploy together with processes.
-UNSUPPORTED_FILES = {
-    ".dmn": "a decision (DMN)",
-    ".form": "a form",
-    ".rpa": "a robot's script (RPA)",
-}
 
 
 class DeploymentCalls:
-    """The calls that deploy processes."""
+    """The calls that deploy files."""
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
@@ -33,36 +29,70 @@ class DeploymentCalls:
         deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
         return gateway.DeployResourceResponse(
             key=_key_of(deployed),
-            deployments=[gateway.Deployment(process=_describe(process)) for process in deployed],
+            deployments=[description for item in deployed for description in _describe(item)],
             tenantId=DEFAULT_TENANT,
         )
 
     async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
         """Deploy files by the older call, which knows processes only."""
         deployed = await self._deploy([(process.name, process.definition) for process in request.processes])
-        return gateway.DeployProcessResponse(key=_key_of(deployed), processes=[_describe(item) for item in deployed])
+        processes = [_describe_process(it.model, it.resource_name) for it in deployed if isinstance(it.model, Process)]
+        return gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
 
-    async def _deploy(self, files: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
+    async def _deploy(self, files: Sequence[tuple[str, bytes]]) -> list[Deployed]:
         if not files:
             raise invalid_argument("The deployment has no files.")
         for name, _ in files:
-            for ending, kind in UNSUPPORTED_FILES.items():
-                if name.lower().endswith(ending):
-                    raise invalid_argument(f"{name} is {kind}, and this engine runs BPMN processes only.")
-        return await self._partition.submit(self._partition.engine.deploy, files)
+            if name.lower().endswith(".rpa"):
+                raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
+        partition = self._partition
+        return await partition.submit(partition.engine.deploy, files, partition.find_common_format())
 
 
-def _key_of(deployed: Sequence[DeployedProcess]) -> int:
-    """Return a key for the deployment, of which nothing is kept but its processes."""
-    return max(item.process.key for item in deployed)
+def _key_of(deployed: Sequence[Deployed]) -> int:
+    """Return a key for the deployment, of which nothing is kept but its models."""
+    return max(item.model.key for item in deployed)
 
 
-def _describe(deployed: DeployedProcess) -> gateway.ProcessMetadata:
-    process = deployed.process
+def _describe(deployed: Deployed) -> Iterator[gateway.Deployment]:
+    model, name = deployed.model, deployed.resource_name
+    if isinstance(model, Process):
+        yield gateway.Deployment(process=_describe_process(model, name))
+    elif isinstance(model, AddForm):
+        form = gateway.FormMetadata(
+            formId=model.form_id, version=model.version, formKey=model.key, resourceName=name, tenantId=DEFAULT_TENANT
+        )
+        yield gateway.Deployment(form=form)
+    else:
+        yield from (gateway.Deployment(decision=_describe_decision(decision)) for decision in model.decisions)
+        requirements = gateway.DecisionRequirementsMetadata(
+            dmnDecisionRequirementsId=model.id,
+            dmnDecisionRequirementsName=model.name,
+            version=model.version,
+            decisionRequirementsKey=model.key,
+            resourceName=name,
+            tenantId=DEFAULT_TENANT,
+        )
+        yield gateway.Deployment(decisionRequirements=requirements)
+
+
+def _describe_process(process: Process, resource_name: str) -> gateway.ProcessMetadata:
     return gateway.ProcessMetadata(
         bpmnProcessId=process.id,
         version=process.version,
         processDefinitionKey=process.key,
-        resourceName=deployed.resource_name,
+        resourceName=resource_name,
+        tenantId=DEFAULT_TENANT,
+    )
+
+
+def _describe_decision(decision: Decision) -> gateway.DecisionMetadata:
+    return gateway.DecisionMetadata(
+        dmnDecisionId=decision.id,
+        dmnDecisionName=decision.name,
+        version=decision.version,
+        decisionKey=decision.key,
+        dmnDecisionRequirementsId=decision.file.id,
+        decisionRequirementsKey=decision.file.key,
         tenantId=DEFAULT_TENANT,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from flowplane_engine.gateway.decisions import DecisionCalls
 from flowplane_engine.gateway.deployments import DeploymentCalls
 from flowplane_engine.gateway.events import EventCalls
 from flowplane_engine.gateway.instances import InstanceCalls
@@ -25,6 +26,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     return {
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
+        "EvaluateDecision": DecisionCalls(partition).evaluate,
         "CreateProcessInstance": instances.create,
         "CreateProcessInstanceWithResult": instances.create_with_result,
         "CancelProcessInstance": instances.cancel,

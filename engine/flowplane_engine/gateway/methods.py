@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.node import Node
 
 MISSING_FEATURES = {
-    "EvaluateDecision": "This engine runs no decisions (DMN).",
     "DeleteResource": "This engine keeps every version of a process: none can be deleted.",
 }
 

@@ -49,6 +49,7 @@ class Router:
             "DeployProcess": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_next,
             "CreateProcessInstanceWithResult": self._choose_next,
+            "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
             "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},

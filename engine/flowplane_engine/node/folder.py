@@ -46,6 +46,7 @@ class DataFolder:
     def __init__(self, path: Path, layout: Layout = Layout()) -> None:  # noqa: B008 - immutable
         """Store the paths. `lock` creates the folder."""
         self.layout = layout
+        self.format = layout.format
         self.last_records: dict[int, LastRecord] = {}
         self.path = path
         self.log = path / "log"
@@ -58,11 +59,11 @@ class DataFolder:
     def snapshots_of(self, partition: int) -> SnapshotFolder:
         """Return a partition's snapshots."""
         path = self.path / "snapshots"
-        return SnapshotFolder(path if partition == 1 else path / str(partition), self.layout.format)
+        return SnapshotFolder(path if partition == 1 else path / str(partition), lambda: self.format)
 
     def kept_states_of(self, partition: int) -> SnapshotFolder:
         """Return the states that this node has saved because a cluster's log had lost their records."""
-        return SnapshotFolder(self.path / "snapshots" / f"kept-{partition}", self.layout.format)
+        return SnapshotFolder(self.path / "snapshots" / f"kept-{partition}", lambda: self.format)
 
     def lock(self) -> None:
         """Create the folder if it is missing, and lock it.
@@ -110,6 +111,13 @@ class DataFolder:
                 f"A later release of the engine wrote the folder {self.path}: it has format {self._read_format()}, "
                 f"and this release reads up to {FORMAT}.",
             )
+        self.format = max(self.layout.format, self._read_format())
+
+    def raise_format(self, needed: int) -> None:
+        """Record that the data is about to need this format, so that earlier releases leave it alone."""
+        if needed > self.format:
+            write_durably(self.path / "format", b"%d\n" % needed)
+            self.format = needed
 
     @property
     def has_later_format(self) -> bool:
@@ -133,9 +141,7 @@ class DataFolder:
         try:
             return int(path.read_text())
         except ValueError:
-            message = (
-                f"{path} is damaged. Write {self.layout.format} into it, unless a later release has used the folder."
-            )
+            message = f"{path} is damaged. Write {FORMAT} into it, unless a later release has used the folder."
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
 
     @property

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 LAYOUT_FILE: Final = "layout.json"
 # The highest data format that this release reads. docs/engine.md lists them.
-FORMAT: Final = 2
+FORMAT: Final = 3
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,6 +20,7 @@ class SavedState(NamedTuple):
     position: int
     content: bytes
     now: int
+    format: int = 1
 
 
 async def create_logs(folder: DataFolder, states: Mapping[int, SavedState]) -> None:

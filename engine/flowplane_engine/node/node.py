@@ -112,6 +112,11 @@ class Node(ABC):
         """The code of what keeps this node from serving, or ""."""
 
     @property
+    def format(self) -> int:
+        """The format of this node's data."""
+        return self._folder.format
+
+    @property
     def routes(self) -> Routes:
         """The management routes that only this kind of node has."""
         return {}

@@ -21,6 +21,7 @@ from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.jobs import Handout, JobDispatcher
+from flowplane_engine.node.layout import FORMAT
 
 T = TypeVar("T")
 FailedItem: TypeAlias = DueItemFailed | ReceiptFailed
@@ -100,11 +101,13 @@ class Partition:
 
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
+        find_common_format: returns the highest data format that all running nodes read.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, has_rivals: bool = False) -> None:
         """`has_rivals`: another node may have taken over, which this one learns only by an append."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
+        self.find_common_format: Callable[[], int] = lambda: FORMAT
         self._has_rivals = has_rivals
         self.engine = Engine()
         self.jobs = JobDispatcher(self)

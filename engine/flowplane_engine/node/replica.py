@@ -47,6 +47,7 @@ class Replica:
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.listeners: list[Callable[[Replica], None]] = []
+        self._folder = folder
         self._layout = folder.layout
         self._last_record = folder.last_records[self.id]
         self._clock = clock
@@ -73,6 +74,7 @@ class Replica:
         self.snapshots.set_damaged_aside()
         self.snapshotting.restart_count(replay.read_bytes)
         self.partition.engine = replay.engine
+        self._folder.raise_format(self.state.format)
         logger.info("log_read partition=%d from=%d to=%d", self.id, self.snapshotting.position, replay.position)
         self._notify(*self._count_requests())
 
@@ -91,6 +93,7 @@ class Replica:
         self.partition.request_commit()
 
     async def _write(self, batch: Batch) -> None:
+        self._folder.raise_format(self.state.format)
         records = self._writer.split(batch.time, batch.events) if batch.needs_record else []
         position, is_valid = self.log.last_position + len(records), self.partition.is_leading
         counts = self._count_requests() if is_valid else (self.sent, self.received)

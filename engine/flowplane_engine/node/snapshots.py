@@ -8,6 +8,7 @@ import logging
 import os
 import shutil
 import struct
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -44,9 +45,9 @@ class Snapshot:
 class SnapshotFolder:
     """The snapshots of one partition, a file each, named by their positions."""
 
-    def __init__(self, path: Path, written_format: int = 1) -> None:
-        """Use this folder; it is created with the first snapshot."""
-        self._format = written_format
+    def __init__(self, path: Path, find_format: Callable[[], int] = lambda: 1) -> None:
+        """Use this folder; it is created with the first snapshot. `find_format` gives the format of the node's data."""
+        self._find_format = find_format
         self._path = path
         self._damaged: list[int] = []
         for left in path.glob("*.new"):
@@ -92,7 +93,7 @@ class SnapshotFolder:
         if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
             # An attempt would use up the space that the log needs.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        header = _HEADER.pack(_MAGIC, self._format, position)
+        header = _HEADER.pack(_MAGIC, self._find_format(), position)
         checksum = hashlib.sha256(header)
         checksum.update(state)
         with self._new_file(position).open("wb") as file:

@@ -65,7 +65,7 @@ class NodeStatus:
         ]
         return {
             "version": __version__,
-            "format": node.layout.format,
+            "format": node.format,
             "state": node.state,
             "reason": node.problem or node.capacity.shortage or "",
             "node_id": node.layout.node_id,

@@ -47,14 +47,14 @@ def test_rollback_uses_the_copy_if_the_later_release_never_served(node):
 def test_rollback_from_a_later_format_requires_the_copy(node):
     before = node.create()
     upgrade(node)
-    (node.folder / "format").write_text("3")
+    (node.folder / "format").write_text("99")
     restart(node)
     assert node.waiting_instances() == {before}
 
     upgrade(node)
     node.request("/previous/delete", "POST")
     node.stop()
-    (node.folder / "format").write_text("3")
+    (node.folder / "format").write_text("99")
     assert node.fail_to_start()[0] == 5
     assert "1.2.1" in (node.folder / "origin.json").read_text()
 
@@ -94,5 +94,5 @@ def test_a_kill_anywhere_in_an_upgrade_or_its_rollback_changes_nothing(node):
     assert outcomes_of_kills(node, "1.2.1") == {"[1, [1]]"}
     upgrade(node)
     node.create()
-    (node.folder / "format").write_text("3")
+    (node.folder / "format").write_text("99")
     assert outcomes_of_kills(node, "1.2.0") == {"[1, [2]]"}

@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 from xml.sax.saxutils import escape, quoteattr
 from zlib import crc32
 
+from flowplane_engine.core.files import read_models
+
 NAMESPACES = (
     'xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" '
     'targetNamespace="http://example.com/flowplane"'
@@ -42,6 +44,11 @@ class Flow:
 
     id: str = ""
     condition: str | None = None
+
+
+def read_resource(file):
+    """Return the processes of a file, as a deployment reads them."""
+    return read_models("model.bpmn", file)
 
 
 def process(*path, process_id="process", name=""):

@@ -3,7 +3,8 @@
 import codecs
 
 import pytest
-from flowplane_engine.bpmn.reader import ModelError, read_resource
+from flowplane_engine.bpmn.reader import ModelError
+from tests.bpmn.build import read_resource
 
 TEXT = """<?xml version="1.0" encoding="UTF-8"?>
 <!-- Größen prüfen -->
@@ -56,12 +57,8 @@ def test_a_file_is_read_however_it_was_saved(file):
     [
         (b"", "The file is empty."),
         (b" \n", "The file is empty."),
-        (b'{"type": "default"}', "The file is JSON (perhaps a form), not a BPMN 2.0 file."),
-        (
-            b'<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" />',
-            "The file has decisions (DMN), which are not supported yet.",
-        ),
-        (b"<html />", "The file is not a BPMN 2.0 file: its root element is 'html'."),
+        (b'{"type": "default"}', "The file is JSON, not BPMN or DMN. If it is a form, its name must end in .form."),
+        (b"<html />", "The file is neither BPMN 2.0 nor DMN: its root element is 'html'."),
         (
             TEXT.encode("latin1"),
             "Line 2 of the file is not in the encoding that the file declares: save it as UTF-8.",

@@ -4,7 +4,7 @@ import json
 
 import pytest
 from flowplane_engine.bpmn.graph import Behavior, EventType, TimerKind
-from flowplane_engine.bpmn.reader import read_resource, restore_process
+from flowplane_engine.bpmn.reader import restore_process
 from tests.bpmn.build import (
     boundary,
     call,
@@ -25,6 +25,7 @@ from tests.bpmn.build import (
     message,
     parallel,
     process,
+    read_resource,
     receive_task,
     resource,
     script_task,

@@ -2,12 +2,13 @@
 
 import pytest
 from flowplane_engine.bpmn.problems import MAX_CHARACTERS
-from flowplane_engine.bpmn.reader import MAX_BYTES, ModelError, read_resource
+from flowplane_engine.bpmn.reader import MAX_BYTES, ModelError
 from tests.bpmn.build import (
     definition,
     end,
     inclusive,
     process,
+    read_resource,
     resource,
     script_task,
     service_task,

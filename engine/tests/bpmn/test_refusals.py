@@ -1,7 +1,7 @@
 """All problems of a model are reported together, each with its element id."""
 
 import pytest
-from flowplane_engine.bpmn.reader import ModelError, read_resource
+from flowplane_engine.bpmn.reader import ModelError
 from tests.bpmn.build import (
     boundary,
     call,
@@ -21,6 +21,7 @@ from tests.bpmn.build import (
     loop,
     message,
     process,
+    read_resource,
     receive_task,
     resource,
     script_task,
@@ -77,7 +78,7 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         ),
         (
             service_task("x", kind="businessRuleTask", extensions=tag("zeebe:calledDecision", decisionId="price")),
-            "The business rule task 'x' calls a decision, which is not supported yet.",
+            "The business rule task 'x' needs a decision id and a result variable.",
         ),
         (
             element(

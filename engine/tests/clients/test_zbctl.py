@@ -71,4 +71,4 @@ def test_a_file_that_cannot_run_is_explained(zbctl, tmp_path):
     code, text = zbctl("deploy", "resource", "rates.dmn")
 
     assert code != 0
-    assert "rates.dmn is a decision (DMN)" in text
+    assert "neither BPMN 2.0 nor DMN" in text

@@ -21,7 +21,7 @@ SECOND = process(start(), service_task("b"), end())
 
 def deploy(scenario, *files):
     deployed = scenario.do(scenario.engine.deploy, [(f"{number}.bpmn", file) for number, file in enumerate(files)])
-    return [(item.process.id, item.process.version, item.resource_name) for item in deployed]
+    return [(item.model.id, item.model.version, item.resource_name) for item in deployed]
 
 
 def test_a_changed_file_is_a_new_version_and_the_same_file_is_not():

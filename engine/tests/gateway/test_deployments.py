@@ -1,6 +1,5 @@
 """Deployment calls."""
 
-import pytest
 from grpc import StatusCode
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import element, end, process, service_task, start
@@ -59,13 +58,10 @@ def test_one_invalid_file_rejects_the_whole_deployment(harness):
         harness.start(process_id="a")
 
 
-@pytest.mark.parametrize(
-    ("name", "what"), [("rates.dmn", "decision"), ("address.FORM", "form"), ("robot.rpa", "robot's script")]
-)
-def test_unsupported_file_types_are_refused(harness, name, what):
-    request = pb.DeployResourceRequest(resources=[pb.Resource(name=name, content=b"{}")])
+def test_a_robots_script_is_refused_by_name(harness):
+    request = pb.DeployResourceRequest(resources=[pb.Resource(name="robot.rpa", content=b"{}")])
 
-    with refused(StatusCode.INVALID_ARGUMENT, f"{name} is a {what}"):
+    with refused(StatusCode.INVALID_ARGUMENT, "robot.rpa is a robot's script"):
         harness.gateway.DeployResource(request)
 
 

@@ -137,8 +137,6 @@ def test_low_disk_space_rejects_new_instances_but_lets_jobs_complete(harness):
 
 
 def test_unsupported_calls_are_refused_with_a_message(harness):
-    with refused(StatusCode.UNIMPLEMENTED, "runs no decisions"):
-        harness.gateway.EvaluateDecision(pb.EvaluateDecisionRequest(decisionId="rates"))
     with refused(StatusCode.UNIMPLEMENTED, "none can be deleted"):
         harness.gateway.DeleteResource(pb.DeleteResourceRequest(resourceKey=1))
 

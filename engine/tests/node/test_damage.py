@@ -225,13 +225,13 @@ def test_intact_data_is_not_salvaged(node):
 def test_a_folder_of_a_later_release_is_refused_untouched(node):
     node.deploy()
     node.stop()
-    (node.folder / "format").write_text("3\n")
+    (node.folder / "format").write_text("99\n")
     before = {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()}
 
     code, line = node.fail_to_start()
 
     assert code == run_command("--data", node.folder, "--salvage").returncode == NEWER
-    assert "it has format 3, and this release reads up to 2" in line
+    assert "it has format 99, and this release reads up to 3" in line
     assert {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()} == before
 
 
@@ -240,7 +240,7 @@ def test_a_snapshot_of_a_later_release_is_not_treated_as_damaged(node):
     node.stop()
     (file,) = snapshots(node)
     content = bytearray(file.read_bytes()[:-32])
-    content[8] = 3
+    content[8] = 99
     file.write_bytes(content + hashlib.sha256(content).digest())
 
     assert node.fail_to_start()[0] == NEWER
