@@ -260,7 +260,7 @@ def cluster(customer: Customer) -> dict[str, Any]:
     return create_healthy_cluster(customer, channel="next", release=OLD)
 
 
-def create_healthy_cluster(customer: Customer, **fields: str) -> dict[str, Any]:
+def create_healthy_cluster(customer: Customer, **fields: str | int) -> dict[str, Any]:
     response = customer.create_cluster(region=REGION, **fields)
     operation = customer.wait_for_operation(response["operation"])
     assert operation["state"] == "succeeded", operation
@@ -348,8 +348,10 @@ def test_resize_backup_clone_upgrade_undo_and_delete(
     run_operation(customer, "POST", f"{path}/backups")
     (backup,) = customer.api("GET", f"{path}/backups")["items"]
     start_instances(customer, cluster, 3)
-    clone = create_healthy_cluster(customer, channel="next", from_backup=backup["id"])
+    clone = create_healthy_cluster(customer, channel="next", from_backup=backup["id"], archive_days=1)
     assert complete_instances(customer, clone) == {1, 2}
+    # Web reads this from the store itself.
+    assert eventually(lambda: customer.api("GET", f"/clusters/{clone['id']}/archive")["earliest"], seconds=60)
     purge = run_operation(customer, "DELETE", f"/clusters/{clone['id']}?purge=true")
     assert {f"Namespace fp-{clone['id']}", "Pod engine-0", "StatefulSet engine"} <= set(purge["receipt"]["removed"])
 
