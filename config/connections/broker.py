@@ -45,6 +45,9 @@ def read_broker_url(text: str) -> Broker:
     url = replace(urls[0], parameters={name: value for entry in urls for name, value in entry.parameters.items()})
     if any(entry.scheme != url.scheme for entry in urls):
         raise url.error("mixes several schemes. Use the same scheme in all its URLs.")
+    # redis-cli reads a lone word before the @ as the password, and Celery reads it as the user.
+    if "credential_provider" not in url.parameters and any(one.user and not one.is_password_given for one in urls):
+        raise url.error("has no : before its @. Write :password@ or user:password@, or user:@ if there is no password.")
     if url.scheme == "redis+socket":
         if url.hosts != (("", None),) or not url.path:
             raise url.error("must name a socket like redis+socket:///run/redis/redis.sock.")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import ssl
 from collections.abc import Mapping
 from typing import Any
@@ -26,6 +27,8 @@ _CHOICES = {
     "client_encoding": ("UTF8", "utf8", "UTF-8", "utf-8"),
 }
 _NUMBERS = ("connect_timeout", "keepalives", "tcp_user_timeout")
+_PARAMETER_IN_PATH = re.compile(r"=|[?&;]\s*ssl", re.IGNORECASE)
+_PASSWORD_IN_ROLE = re.compile(r"[:;]|^flowplane_(?:owner|app|system)[\s,=|]")
 
 
 def read_database_url(text: str) -> dict[str, Any]:
@@ -36,6 +39,7 @@ def read_database_url(text: str) -> dict[str, Any]:
     """
     url = split_url("FLOWPLANE_DATABASE_URL", text, schemes=("postgresql", "postgres"), example=_EXAMPLE)
     _check_parameters(url)
+    _check_separators(url)
     parameters = {
         "dbname": url.path.strip("/"),
         "user": url.user,
@@ -79,6 +83,20 @@ def _check_parameters(url: Url) -> None:
     url.require_files("sslcert", "sslkey", "sslcrl", "passfile")
     if url.parameters.get("sslrootcert") != "system":
         url.require_files("sslrootcert")
+
+
+def _check_separators(url: Url) -> None:
+    """Refuse names that took in what follows them. The server's errors would quote these names."""
+    if _PARAMETER_IN_PATH.search(url.path):
+        raise url.error(
+            f"has a parameter inside the database's name. Put ? before the first parameter, as in {_EXAMPLE}. "
+            "If that is the name, give it as ?dbname=NAME."
+        )
+    if not url.is_password_given and _PASSWORD_IN_ROLE.search(url.user):
+        raise url.error(
+            f"seems to have its password inside the role's name. Put a plain : between them, as in {_EXAMPLE}. "
+            "If that is the name, give it as ?user=NAME."
+        )
 
 
 def _complete_tls(url: Url) -> dict[str, str]:

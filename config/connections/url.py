@@ -18,6 +18,11 @@ _URL = re.compile(
 )
 _HOST = re.compile(r"(?:\[(?P<ipv6>[\w:.%]+)\]|(?P<name>[\w.%-]*))(?::(?P<port>[0-9]{0,5}))?")
 _PARAMETER = re.compile(r"([\w.-]+)(?:=(.*))?")
+# A parameter about TLS, inside the value of another one.
+_TLS_PARAMETER = re.compile(
+    r"(?:ssl(?:mode|rootcert|cert|key|crl|negotiation|_(?:ca|cert|key|check|min)\w+)?|channel_binding|require_auth)\s*=",
+    re.IGNORECASE,
+)
 _FLAGS = {
     **dict.fromkeys(("true", "on", "yes", "1", "require", "required", ""), True),
     **dict.fromkeys(("false", "off", "no", "0"), False),
@@ -30,8 +35,10 @@ class Url:
 
     variable: str
     scheme: str
-    user: str
+    # A mistyped URL can have its password here.
+    user: str = field(repr=False)
     password: str = field(repr=False)
+    is_password_given: bool
     hosts: tuple[tuple[str, int | None], ...]
     path: str
     parameters: Mapping[str, str] = field(repr=False)
@@ -41,13 +48,16 @@ class Url:
         return ImproperlyConfigured(f"{self.variable} {problem}")
 
     def refuse_other_parameters(self, known: Collection[str]) -> None:
-        """Refuse parameters that would have no effect."""
+        """Refuse parameters that would have no effect: unknown ones, and those that became part of another's value."""
         unknown = sorted(self.parameters.keys() - set(known))
         if unknown and any("@" in value for value in self.parameters.values()):
             # The names may be pieces of a password with an unescaped question mark.
             raise self.error("has a parameter that is not supported, or a password that is not percent-encoded.")
         if unknown:
             raise self.error(f"has parameters that are not supported: {', '.join(unknown)}. Correct or remove them.")
+        for name, value in self.parameters.items():
+            if not name.endswith("password") and _TLS_PARAMETER.search(value):
+                raise self.error(f"has another parameter inside the value of {name}. Separate parameters with &.")
 
     def require_one_of(self, name: str, allowed: Collection[str]) -> None:
         """Refuse any other value of this parameter."""
@@ -97,7 +107,7 @@ def split_url(variable: str, text: str, *, schemes: Collection[str], example: st
         raise ImproperlyConfigured(f"{variable} gives one parameter several values. Keep one of them.")
     if "\0" in unquote(text):
         raise ImproperlyConfigured(f"{variable} contains %00, which would truncate it. Write a % as %25.")
-    return Url(variable, scheme, user, password, hosts, path, parameters)
+    return Url(variable, scheme, user, password, parts["password"] is not None, hosts, path, parameters)
 
 
 def _split_host(text: str) -> tuple[str, int | None]:

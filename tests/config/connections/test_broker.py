@@ -66,6 +66,10 @@ def test_password_with_special_characters_reaches_celery_intact():
     assert (connection.hostname, connection.port, connection.virtual_host) == ("::1", 6380, "3")
 
 
+def test_a_user_without_a_password_is_written_with_a_colon():
+    assert connect("redis://app:@host").userid == "app"
+
+
 def test_a_worker_never_gives_up_on_the_broker():
     assert app.conf.broker_connection_max_retries is None
 
@@ -76,6 +80,13 @@ def test_a_worker_never_gives_up_on_the_broker():
         ("redis.example:6379", "must start with redis://"),
         ("amqp://u:canary@host", "must start with redis://"),
         ("redis://:canary/x@host", "write / as %2F"),
+        ("redis://canary@host", "has no : before its @"),
+        ("rediss://app%3Acanary@host", "has no : before its @"),
+        ("redis+socket://canary@/run/redis.sock", "has no : before its @"),
+        ("sentinel://:canary@one;sentinel://canary@two?master_name=m", "has no : before its @"),
+        ("sentinel://:canary@one?master_name=m?ssl=true", "inside the value of master_name"),
+        ("redis://:canary@host?heartbeat=5;ssl_cert_reqs=required", "inside the value of heartbeat"),
+        ("redis://:canary@host/0&ssl=true", "number of a database"),
         ("redis://:canary@host/queue", "number of a database"),
         ("redis://:canary@host?tls=true", "not supported: tls"),
         ("rediss://:canary@host?ssl_cert_reqs=requird", "invalid ssl_cert_reqs"),

@@ -78,6 +78,8 @@ def test_next_host_is_tried_and_options_are_applied(query, plain):
         ("postgres://u:a%2Fb%23@db/f\n", {"password": "a/b#", "host": "db", "dbname": "f", "connect_timeout": "5"}),
         ("postgresql://u@corp:p@s:s[w]+o;r,d 1%@db/f", {"user": "u@corp", "password": "p@s:s[w]+o;r,d 1%"}),
         ("postgresql://u@[::1]:1,b/f", {"host": "::1,b", "port": "1,", "target_session_attrs": "primary"}),
+        ("postgresql://db/r&d?user=a;b&password=ssl=1", {"dbname": "r&d", "user": "a;b", "password": "ssl=1"}),
+        ("postgresql://db?dbname=a=b&options=-c%20jit=off", {"dbname": "a=b", "options": "-c jit=off"}),
         ("postgresql://%2Frun%2Fpg/f?connect_timeout=9", {"host": "/run/pg", "connect_timeout": "9"}),
         ("postgresql://?dbname=f&user=u@x&password=a+b&port=1", {"user": "u@x", "password": "a+b", "port": "1"}),
     ],
@@ -101,6 +103,16 @@ def test_common_url_forms_are_parsed(url, expected):
         ("postgresql://u:canary%00@db/f", "contains %00"),
         ("postgresql://u:canary@db/f?port=abc", "invalid port"),
         ("postgresql://u:canary@db/f?sslmode", "invalid sslmode"),
+        *(
+            (f"postgresql://u:canary@db/f{typo}", "inside the database's name")
+            for typo in ("&sslmode=require", ";sslmode=require", "/sslmode=require", "%3Fsslmode%3Drequire", "&ssl")
+        ),
+        ("postgresql://u@db/f&password=canary?connect_timeout=5", "inside the database's name"),
+        *(
+            (f"postgresql://u:canary@db/f?application_name=a{typo}sslmode=require", "value of application_name")
+            for typo in ("?", ";", ",", " ", "%26", "")
+        ),
+        *((f"postgresql://flowplane_app{typo}canary@db/f", "inside the role's name") for typo in (";", "%3A", " ")),
         ("host=db password=canary", "must start with postgresql://"),
         ("postgresql://u:canary@db/f?sslMode=require", "not supported: sslMode"),
         ("postgresql://u@db/f?sslpassword=canary", "not supported: sslpassword"),
