@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -16,13 +17,15 @@ from provisioning.backends.kubernetes.values import RETIRED_INGRESS, is_set, use
 logger = logging.getLogger(__name__)
 
 _IMAGE_ADVICE = "Build engine/Containerfile and name its repository there; see docs/kubernetes.md."
+# As in the chart: only a registry's port may follow a colon.
+_REPOSITORY = re.compile(r"([^/:@]+(:[0-9]+)?/)?[^/:@]+(/[^/:@]+)*")
 
 
 def check_engine_image() -> None:
     """Check that each configured Kubernetes region has an engine image.
 
     Raises:
-        ImproperlyConfigured: the former engine's image is named.
+        ImproperlyConfigured: the former engine's image is named, or a name to which no tag can be appended.
     """
     regions: dict[str, Any] = {
         file.name: None for file in _list_regions(settings.KUBECONFIG_DIR)
@@ -33,6 +36,11 @@ def check_engine_image() -> None:
         image = override.get("repository", settings.ENGINE_IMAGE or settings.FORMER_ENGINE_IMAGE)
         if f"/{image}".endswith("/camunda/zeebe"):
             raise ImproperlyConfigured(f"{source} names {image}, the former engine's image. {_IMAGE_ADVICE}")
+        if image and isinstance(image, str) and not _REPOSITORY.fullmatch(image):
+            raise ImproperlyConfigured(
+                f"{source} must be a repository such as registry.example/name, without a scheme, tag or digest. "
+                "Each cluster's release is its tag."
+            )
         if not image:
             logger.warning("%s is not set, so no engine can start in %s. %s", source, Path(file).stem, _IMAGE_ADVICE)
         if override.get("tag") or override.get("digest"):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -256,3 +258,41 @@ def test_reused_values_render_the_same_pods(
 @pytest.mark.parametrize("values", [None, {"scheduling": None, "gateway": {"mode": "standalone"}}])
 def test_empty_and_obsolete_region_values_are_accepted(helm: str, values: Values | None) -> None:
     assert region_values(product_cases.render(helm, external(region={"values": values}))) == (values or {})
+
+
+def render_errors(helm: str, values: Values) -> Iterator[str]:
+    """Yield Helm's errors for these values in both charts, and as a region's values."""
+    for chart, given in (
+        (cases.CHART, minimal(**values)),
+        (product_cases.CHART, external(**values)),
+        (product_cases.CHART, external(region={"values": values})),
+    ):
+        yield cases.run_helm(helm, "template", "a", str(chart), values=given).stderr
+
+
+@pytest.mark.parametrize("name", ["e:1.2.0", "r.example:5000/e:1", f"r/e@sha256:{'0' * 64}", "https://r/e", "r/e/"])
+def test_a_repository_that_cannot_take_a_tag_is_refused_by_name(helm: str, name: str) -> None:
+    for error in render_errors(helm, {"image": {"repository": name}}):
+        assert "image.repository" in error.replace("/", ".")
+    values = external(region={"engineImage": name})
+    result = cases.run_helm(helm, "template", "a", str(product_cases.CHART), values=values)
+    assert "region.engineImage" in result.stderr.replace("/", ".")
+
+
+def test_every_member_of_kubernetes_own_structures_is_checked(helm: str) -> None:
+    typos = iter(range(1000))
+
+    def misspell(part: object, name: str = "") -> object:
+        """Add a different unknown member to every structure."""
+        if isinstance(part, list):
+            return [misspell(item) for item in part]
+        if isinstance(part, dict) and name != "matchLabels":
+            return {key: misspell(value, key) for key, value in part.items()} | {f"typo{next(typos)}x": "a"}
+        return part
+
+    values = yaml.safe_load(Path(__file__).with_name("structures.yaml").read_text())
+    assert list(render_errors(helm, values)) == ["", "", ""]
+    wrong = {name: misspell(part) for name, part in values.items()}
+    added = {f"typo{number}x" for number in range(next(typos))}
+    for error in render_errors(helm, wrong):
+        assert set(re.findall(r"typo\d+x", error)) == added

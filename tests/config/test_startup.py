@@ -75,6 +75,20 @@ def test_a_regions_own_image_wins_over_the_setting(settings, caplog, tmp_path: P
         startup.check_engine_image()
 
 
+@pytest.mark.parametrize("image", ["engine:1.2.0", "r.example:5000/e:1", "r.example/e@sha256:0", "https://r/e", "r/e/"])
+def test_an_image_that_cannot_take_a_tag_is_refused(settings, tmp_path: Path, image: str) -> None:
+    (tmp_path / "north.yaml").touch()
+    settings.REGION_VALUES_DIR, settings.ENGINE_IMAGE = tmp_path, image
+    with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_ENGINE_IMAGE must be a repository"):
+        startup.check_engine_image()
+
+    settings.ENGINE_IMAGE = "registry.example:5000/team/engine"
+    startup.check_engine_image()
+    (tmp_path / "north.yaml").write_text(f"image: {{repository: '{image}'}}")
+    with pytest.raises(ImproperlyConfigured, match=r"^image\.repository in north\.yaml must be a repository"):
+        startup.check_engine_image()
+
+
 @pytest.mark.parametrize("pin", ["tag", "digest"])
 def test_a_region_that_pins_one_image_is_warned(settings, caplog, tmp_path: Path, pin: str) -> None:
     settings.REGION_VALUES_DIR = tmp_path

@@ -54,6 +54,13 @@ labels:
 {{- end -}}
 {{- end }}
 
+{{/* The chart appends a tag to `repository`, the value at `at`. `advice` says where a tag comes from. */}}
+{{- define "shared.validateRepository" -}}
+{{- if and .repository (not (regexMatch "^([^/:@]+(:[0-9]+)?/)?[^/:@]+(/[^/:@]+)*$" .repository)) -}}
+{{- fail (printf "%s: must be a repository such as registry.example/name, without a scheme, tag or digest. %s" .at .advice) -}}
+{{- end -}}
+{{- end }}
+
 {{- define "shared.pullSecrets" -}}
 {{- $secrets := list -}}
 {{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) | compact -}}
@@ -203,6 +210,7 @@ securityContext:
 {{/* Validates the engine chart's `values` that a region can set. */}}
 {{- define "shared.validateEngine" -}}
 {{- $values := .values -}}
+{{- include "shared.validateRepository" (dict "repository" ($values.image).repository "at" (print .at "image.repository") "advice" "The tag is the engine's release, unless image.tag or image.digest pins one.") -}}
 {{- $hasPolicies := ne (toString ($values.networkPolicy).enabled) "false" -}}
 {{- include "shared.validateExtras" (dict "values" $values "at" .at "volumes" (list "data" "tls" "token-keys") "paths" (list "/volume" "/tls" "/token-keys")) -}}
 {{- range $values.extraVolumes -}}

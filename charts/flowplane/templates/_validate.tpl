@@ -14,6 +14,8 @@
 {{- if regexMatch "^$|(^|/)camunda/zeebe$" .Values.region.engineImage -}}
 {{- fail "region.engineImage: is required, and the previous default camunda/zeebe is not supported. Build engine/Containerfile and set its repository; see docs/kubernetes.md." -}}
 {{- end -}}
+{{- include "shared.validateRepository" (dict "repository" .Values.image.repository "at" "image.repository" "advice" "Use image.tag or image.digest for those.") -}}
+{{- include "shared.validateRepository" (dict "repository" .Values.region.engineImage "at" "region.engineImage" "advice" "Each cluster's release is its tag.") -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
 {{- if not (get $.Values.backupStore $name) -}}
