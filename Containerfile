@@ -6,7 +6,8 @@
 ARG SUITE=bookworm
 
 FROM debian:${SUITE}-slim AS system
-# Flowplane's own backups need pg_dump and pg_restore. The worker cannot start without time zones, not even in UTC.
+# Flowplane's own backups need pg_dump and pg_restore. For a newer server, the chart has backup.postgresImage.
+# The worker cannot start without time zones, not even in UTC.
 ARG PACKAGES="ca-certificates postgresql-client python-is-python3 python3 tzdata"
 RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} && rm -rf /var/lib/apt/lists/*
 

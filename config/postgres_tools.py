@@ -79,6 +79,7 @@ def _find(name: str, folder: Path | None, server_major: int) -> tuple[Path, int]
     where = f"in {folder} (FLOWPLANE_POSTGRES_BIN)" if folder else "on the PATH"
     remedy = (
         f"Install PostgreSQL's client programs, {server_major} or newer, or set FLOWPLANE_POSTGRES_BIN to their folder."
+        f" With Flowplane's chart, set backup.postgresImage to postgres:{server_major} and use the backup's pod."
     )
     found = shutil.which(name, path=str(folder) if folder else None)
     if found is None:
@@ -163,5 +164,8 @@ class _Child:
         # Only the program's own lines: details from the server may quote a row.
         lines = [line for line in output.splitlines() if self.name in line][:SHOWN_LINES]
         if "unsupported version" in output:
-            lines.append("(a newer pg_dump wrote this backup: set FLOWPLANE_POSTGRES_BIN to programs at least as new)")
+            lines.append(
+                "(a newer pg_dump wrote this backup: set FLOWPLANE_POSTGRES_BIN to programs at least as new, or the "
+                "chart's backup.postgresImage)"
+            )
         raise InstallationBackupError(f"{self.name} failed. " + " ".join(lines))

@@ -10,6 +10,7 @@ global:
 
 image:
   # The image must have the code and node_modules in /srv/flowplane, and `python` and `helm` on the PATH.
+  # Without a tag or digest.
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
@@ -208,6 +209,9 @@ backup:
   recipients: []
   # PersistentVolumeClaim for the files. Its file system needs hard links. Old files are never deleted.
   existingClaim: ""
+  # An image whose pg_dump and pg_restore the backup uses, such as postgres:17. They must be as new as the server.
+  # Empty: trial.postgres.image if that server is enabled, and otherwise Flowplane's own image, which has version 15.
+  postgresImage: ""
   memoryMiB: 384
   cpuMillis: 100
   resources: {}

@@ -476,6 +476,9 @@ REFUSED: list[tuple[Values, str]] = [
     ({"region": {"domain": ""}}, "region.domain: is required."),
     ({"region": {"engineImage": ""}}, "region.engineImage: is required"),
     ({"region": {"engineImage": "camunda/zeebe"}}, "the previous default camunda/zeebe is not supported"),
+    ({"web": {"image": "r.example/flowplane:1:1"}}, "/web/image"),
+    ({"httpRoute": {"parentRefs": [{"name": "edge", "section": "https"}]}}, "'section'"),
+    ({"scheduling": {"tolerations": [{"key": "a", "effect": "NoSchedul"}]}}, "/scheduling/tolerations/0/effect"),
     ({"web": {"replicas": 0}}, "/web/replicas"),
     ({"watch": {"replicas": 2}}, "replicas"),
     ({"worker": {"memoryMiB": 16}}, "/worker/memoryMiB"),
@@ -582,9 +585,31 @@ def test_scheduled_backup_has_the_owner_role_the_authority_and_the_database(
     assert all("5432" in strings(policy["spec"]) for policy in policies)
 
 
+def backup_pod(helm: str, values: Values, **backup: str) -> Object:
+    job = get_object(render(helm, values | {"backup": BACKUP | backup}), "CronJob", "backup")
+    return job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+
+
+def test_backup_uses_the_programs_of_the_trial_server_or_of_the_named_image(helm: str) -> None:
+    server = get_object(render(helm, TRIAL), "StatefulSet", "trial-postgres")["spec"]["template"]["spec"]
+    assert backup_pod(helm, TRIAL)["initContainers"][0]["image"] == server["containers"][0]["image"]
+    assert "POSTGRES_BIN" not in str(backup_pod(helm, EXTERNAL))
+    own = {"extraEnv": [{"name": "FLOWPLANE_POSTGRES_BIN", "value": "/opt/postgres"}]}
+    assert "initContainers" not in backup_pod(helm, TRIAL | own)
+
+    spec = backup_pod(helm, EXTERNAL | {"global": {"imageRegistry": "mirror.example"}}, postgresImage="postgres:18")
+    (copy,), (backup,) = spec["initContainers"], spec["containers"]
+    (mount,) = copy["volumeMounts"]
+    assert copy["image"] == "mirror.example/postgres:18"
+    assert copy["command"][-2:] == ["copy-postgres", mount["mountPath"]]
+    assert mount | {"readOnly": True} in backup["volumeMounts"]
+    assert {"name": "FLOWPLANE_POSTGRES_BIN", "value": f"{mount['mountPath']}/bin"} in backup["env"]
+
+
 @pytest.mark.parametrize(
     ("change", "message"),
     [
+        ({"postgresImage": "postgres:17:1"}, "/backup/postgresImage"),
         ({"recipients": []}, "backup.recipients: is required"),
         ({"recipients": ["AGE-SECRET-KEY-1"]}, "/backup/recipients/0"),
         ({"existingClaim": ""}, "backup.existingClaim: is required"),

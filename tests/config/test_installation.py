@@ -416,6 +416,7 @@ def test_missing_or_older_pg_dump_is_reported(
     result = installation.run(*arguments, POSTGRES_BIN=str(tmp_path))
     assert result.status == 1
     assert message.format(folder=tmp_path) in result.output
+    assert "set backup.postgresImage to postgres:16" in result.output
 
 
 def test_empty_or_unreachable_database_is_reported(installation: Installation) -> None:

@@ -54,6 +54,17 @@ namespace: {{ .root.Release.Namespace }}
 flowplane-{{ .Release.Namespace }}
 {{- end }}
 
+{{/* The image that supplies the backup's pg_dump and pg_restore; empty if Flowplane's own does. */}}
+{{- define "flowplane.postgresImage" -}}
+{{- $trial := ternary .Values.trial.postgres.image "" .Values.trial.postgres.enabled -}}
+{{- range concat (.Values.extraEnv | default list) ((.Values.backup).extraEnv | default list) -}}
+{{- if eq .name "FLOWPLANE_POSTGRES_BIN" }}{{ $trial = "" }}{{ end -}}
+{{- end -}}
+{{- with (.Values.backup).postgresImage | default $trial -}}
+{{ include "shared.image" (dict "root" $ "image" .) }}
+{{- end -}}
+{{- end }}
+
 {{- define "flowplane.image" -}}
 {{ include "shared.image" (dict "root" . "image" .Values.image.repository) }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}

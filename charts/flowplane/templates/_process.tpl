@@ -93,6 +93,9 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_BACKUP_S3_ACCESS_KEY_FILE, value: {{ $folder }}/store-access-key}
   - {name: FLOWPLANE_BACKUP_S3_SECRET_KEY_FILE, value: {{ $folder }}/store-secret-key}
   {{- end }}
+  {{- if and (eq .component "backup") (include "flowplane.postgresImage" .root) }}
+  - {name: FLOWPLANE_POSTGRES_BIN, value: /run/postgres-programs/bin}
+  {{- end }}
   {{- if has .component (list "worker" "clock" "watch") }}
   - {name: FLOWPLANE_PULSE_FILE, value: /run/flowplane/pulse}
   {{- end }}

@@ -29,7 +29,7 @@
 {{- fail (printf "backup.%s: is required when backup.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
-{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "backups") "paths" (list "/backups")) -}}
+{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "backups" "postgres-programs") "paths" (list "/backups" "/run/postgres-programs")) -}}
 {{- end -}}
 {{- with .Values.signIn -}}
 {{- if and (eq (toString .signUp) "domain") (not .signUpDomains) -}}

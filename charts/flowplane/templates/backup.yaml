@@ -1,5 +1,6 @@
 {{- if (.Values.backup).enabled }}
 {{- $backup := .Values.backup -}}
+{{- $postgresImage := include "flowplane.postgresImage" . -}}
 {{- $this := dict "root" . "component" "backup" "account" "migration" "role" "owner" "annotations" $backup.annotations -}}
 apiVersion: batch/v1
 kind: CronJob
@@ -23,6 +24,23 @@ spec:
           {{- include "flowplane.podCommon" $this | nindent 10 }}
           restartPolicy: Never
           terminationGracePeriodSeconds: 30
+          {{- if $postgresImage }}
+          initContainers:
+            - name: postgres-programs
+              image: {{ $postgresImage | quote }}
+              imagePullPolicy: {{ .Values.image.pullPolicy }}
+              command:
+                - /bin/sh
+                - -c
+                - |
+                  {{- .Files.Get "files/copy-postgres.sh" | trim | nindent 18 }}
+                - copy-postgres
+                - /run/postgres-programs
+              volumeMounts:
+                - {name: postgres-programs, mountPath: /run/postgres-programs}
+              {{- include "flowplane.resources" $backup | nindent 14 }}
+              {{- include "flowplane.containerSecurity" . | nindent 14 }}
+          {{- end }}
           containers:
             - name: backup
               image: {{ include "flowplane.image" . | quote }}
@@ -41,6 +59,9 @@ spec:
                 - {name: settings, mountPath: /etc/flowplane, readOnly: true}
                 - {name: tmp, mountPath: /tmp}
                 - {name: backups, mountPath: /backups}
+                {{- if $postgresImage }}
+                - {name: postgres-programs, mountPath: /run/postgres-programs, readOnly: true}
+                {{- end }}
                 {{- include "shared.extraVolumeMounts" . | indent 16 }}
               {{- include "flowplane.resources" $backup | nindent 14 }}
               {{- include "flowplane.containerSecurity" . | nindent 14 }}
@@ -50,5 +71,9 @@ spec:
               emptyDir: {sizeLimit: 64Mi}
             - name: backups
               persistentVolumeClaim: {claimName: {{ $backup.existingClaim | quote }}}
+            {{- if $postgresImage }}
+            - name: postgres-programs
+              emptyDir: {sizeLimit: 128Mi}
+            {{- end }}
             {{- include "shared.extraVolumes" . | indent 12 }}
 {{- end }}
