@@ -106,7 +106,7 @@ def name_of(backup: Backup) -> str:
 
 def due_in(cluster: Cluster) -> timedelta | None:
     due_at = reloaded(cluster).cleanup_due_at
-    return due_at and due_at - datetime.now(UTC)
+    return due_at - datetime.now(UTC) if due_at else None
 
 
 # --- live clusters ----------------------------------------------------------------------------------------------------
@@ -155,7 +155,12 @@ def test_deleting_a_backup_frees_only_the_segments_that_no_other_needs(
 def test_nothing_is_deleted_if_the_cluster_changes_during_the_listing(
     alice: Person, cluster: Cluster, region: FakeRegion, change: str
 ) -> None:
-    region.store.write(segment_key(cluster.pk, chain_of(days_ago(9)), 0), b"log")
+    if change == "days are raised":
+        region.add_point(cluster.pk, days_ago(9))
+        region.add_point(cluster.pk, days_ago(0))
+    else:
+        region.store.write(segment_key(cluster.pk, chain_of(days_ago(9)), 0), b"log")
+    before = stored(region, cluster.pk)
 
     def change_once() -> None:
         region.store.on_request = lambda: None
@@ -168,7 +173,7 @@ def test_nothing_is_deleted_if_the_cluster_changes_during_the_listing(
 
     region.store.on_request = change_once
     periodic.clean_up_store()
-    assert stored(region, cluster.pk) == ["archive"]
+    assert stored(region, cluster.pk) == before
 
 
 @pytest.mark.parametrize("state", [BackupState.PENDING, BackupState.FAILED])
@@ -234,7 +239,7 @@ def test_a_pass_is_bounded_and_clusters_with_nothing_to_expire_cost_nothing(
     monkeypatch.setattr(periodic, "CLEANUPS_PER_PASS", 3)
     Cluster.objects.filter(pk__in=[row.pk for row in rows[:5]]).update(cleanup_due_at=Now())
     periodic.clean_up_store()
-    assert (Cluster.objects.filter(cleanup_due_at__isnull=False).count(), region.store.requests) == (2, 3)
+    assert (Cluster.objects.filter(cleanup_due_at__isnull=False).count(), region.store.requests) == (2, 3 * 2)
 
 
 def test_a_request_during_a_cleanup_is_not_lost(cluster: Cluster, region: FakeRegion) -> None:
