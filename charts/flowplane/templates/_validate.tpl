@@ -14,6 +14,8 @@
 {{- if regexMatch "^$|(^|/)camunda/zeebe$" .Values.region.engineImage -}}
 {{- fail "region.engineImage: is required, and the previous default camunda/zeebe is not supported. Build engine/Containerfile and set its repository; see docs/kubernetes.md." -}}
 {{- end -}}
+{{- include "shared.validateRepository" (dict "repository" .Values.image.repository "at" "image.repository" "advice" "Use image.tag or image.digest for those.") -}}
+{{- include "shared.validateRepository" (dict "repository" .Values.region.engineImage "at" "region.engineImage" "advice" "Each cluster's release is its tag.") -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
 {{- if not (get $.Values.backupStore $name) -}}
@@ -27,7 +29,7 @@
 {{- fail (printf "backup.%s: is required when backup.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
-{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "backups") "paths" (list "/backups")) -}}
+{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "backups" "postgres-programs") "paths" (list "/backups" "/run/postgres-programs")) -}}
 {{- end -}}
 {{- with .Values.signIn -}}
 {{- if and (eq (toString .signUp) "domain") (not .signUpDomains) -}}
