@@ -1,7 +1,7 @@
 """Connection settings for the official clients, as variables and as files for each platform. Pure.
 
-No setting disables a check. Only a script can add to a variable. The other formats therefore use a client's own
-variables where it has any. A variable for the whole program points to a bundle that also holds the public authorities.
+No setting disables a check. A variable that replaces a program's trusted authorities points to a bundle that also holds
+the public ones.
 """
 
 from __future__ import annotations
@@ -101,22 +101,21 @@ def _connection_variables(access: Access) -> dict[str, str]:
 
 
 def _trust_variables(paths: TrustPaths) -> dict[str, str]:
-    java = {
-        # Only the token request uses these: the first in the Java client, the second in the Spring starter.
-        "ZEEBE_SSL_CLIENT_TRUSTSTORE_PATH": paths.trust_store,
-        **_as_variables({"auth.truststore-path": f"file:{paths.trust_store}"}),
-    }
+    java = {"JAVA_TOOL_OPTIONS": f"-Djavax.net.ssl.trustStore={shlex.quote(paths.trust_store)}"}
     return {
         # The clients for Go, Java and Spring check only the engine against these.
         "ZEEBE_CA_CERTIFICATE_PATH": paths.authority,
         **_as_variables(_spring_trust(paths)),
-        # pyzeebe, and the Go client's token request, have no variables of their own.
         "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": paths.bundle,
         "REQUESTS_CA_BUNDLE": paths.bundle,
         "SSL_CERT_FILE": paths.bundle,
-        # The two clients for Node.
-        "CAMUNDA_CUSTOM_ROOT_CERT_PATH": paths.bundle,
-        "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": paths.bundle,
+        "NODE_EXTRA_CA_CERTS": paths.bundle,
+        # Node reads the line above only at its start, too early for dotenv. Its two clients read these later.
+        **(
+            {"CAMUNDA_CUSTOM_ROOT_CERT_PATH": paths.bundle, "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": paths.bundle}
+            if paths.bundle != paths.authority
+            else {}
+        ),
         **(java if paths.trust_store else {}),
     }
 
@@ -162,8 +161,6 @@ def _script(access: Access, template: str, assign: Callable[[str, str], str], as
         yield "# Flowplane could not read its authority's certificate. Ask an operator for the file named above."
         return
     paths = _trust_variables(TrustPaths("$flowplane_authority", "$flowplane_bundle"))
-    # The script's bundle includes the file that this variable named before.
-    paths["NODE_EXTRA_CA_CERTS"] = "$flowplane_bundle"
     script = (files("provisioning") / "env_scripts" / template).read_text(encoding="ascii")
     yield ""
     yield (
@@ -176,20 +173,14 @@ def _script(access: Access, template: str, assign: Callable[[str, str], str], as
 
 def _dotenv(access: Access) -> Iterator[str]:
     yield "# Shells, dotenv libraries and `node --env-file` read this file. Its paths are on Flowplane's own host."
-    yield "# The shell format (?format=shell) works on any machine, and adds to the authorities that it trusts."
-    if access.local_paths.trust_store:
-        yield "# To use this one on another machine, change its paths:"
-        yield _download_advice(access)
-        yield _java_advice(access.local_paths)
-    else:
-        yield f"# To use this one, save {access.download_url}/{access.downloads.bundle} as {access.local_paths.bundle}"
-        yield "# The installation's authority alone would REPLACE the authorities that your program trusts."
-        yield "# Java clients need another format."
+    if not access.local_paths.trust_store:
+        yield "# That host has no bundle, so as printed they REPLACE the authorities that your program trusts."
+    yield "# The shell format (?format=shell) works on any machine. To use this one there, change its paths:"
+    yield _download_advice(access)
     yield from (_export(name, value) for name, value in variables(access, access.local_paths).items())
 
 
 def _docker(access: Access) -> Iterator[str]:
-    yield _java_advice(access.downloads.in_folder(_MOUNT))
     yield _download_advice(access)
     yield f'#   docker run --env-file docker.env --volume "$PWD/{_DOWNLOAD_FOLDER}:{_MOUNT}:ro" IMAGE'
     yield from (f"{name}={value}" for name, value in variables(access, access.downloads.in_folder(_MOUNT)).items())
@@ -197,7 +188,6 @@ def _docker(access: Access) -> Iterator[str]:
 
 def _kubernetes(access: Access) -> Iterator[str]:
     secret = f"flowplane-{access.cluster_id}"
-    yield _java_advice(access.downloads.in_folder(_MOUNT))
     yield _download_advice(access)
     yield f"#   kubectl create configmap flowplane-trust --from-file={_DOWNLOAD_FOLDER}"
     yield "#   kubectl apply --filename secret.yaml"
@@ -230,11 +220,6 @@ def _download_advice(access: Access) -> str:
         f"# Save {names.authority}, {names.bundle} and {names.trust_store} in a folder named {_DOWNLOAD_FOLDER}.\n"
         f"# They are on the cluster's Connect page, and at {access.download_url}/NAME"
     )
-
-
-def _java_advice(paths: TrustPaths) -> str:
-    option = shlex.quote(f"-Djavax.net.ssl.trustStore={paths.trust_store}")
-    return f"# A Java client or Spring starter before 8.8 also needs:  java {option}"
 
 
 def _yaml_members(values: Mapping[str, str]) -> Iterator[str]:

@@ -63,10 +63,10 @@ def test_all_variables_of_the_official_clients_are_set() -> None:
         "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": "ca-bundle.pem",
         "REQUESTS_CA_BUNDLE": "ca-bundle.pem",
         "SSL_CERT_FILE": "ca-bundle.pem",
+        "NODE_EXTRA_CA_CERTS": "ca-bundle.pem",
         "CAMUNDA_CUSTOM_ROOT_CERT_PATH": "ca-bundle.pem",
         "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": "ca-bundle.pem",
-        "ZEEBE_SSL_CLIENT_TRUSTSTORE_PATH": "truststore.p12",
-        "CAMUNDA_CLIENT_AUTH_TRUSTSTOREPATH": "file:truststore.p12",
+        "JAVA_TOOL_OPTIONS": "-Djavax.net.ssl.trustStore=truststore.p12",
     }
 
 
@@ -95,18 +95,10 @@ def test_each_line_of_the_default_format_exports_a_quoted_value():
     assert all(line.startswith("export ") and line.endswith("'") for line in lines)
 
 
-@pytest.mark.parametrize("name", ["dotenv", "docker", "kubernetes"])
-@pytest.mark.parametrize("paths", [NAMES, TrustPaths("/etc/ca.crt", "/etc/ca.crt")])
-def test_a_format_that_cannot_append_leaves_the_variables_of_java_and_node_alone(name, paths):
-    settings = "".join(settings_in(render(name, local_paths=paths)))
-    assert "JAVA_" not in settings
-    assert "NODE_" not in settings
-
-
-def test_a_file_without_a_bundle_keeps_its_path_and_says_to_save_the_bundle_there():
-    text = render("dotenv", local_paths=TrustPaths("/etc/ca.crt", "/etc/ca.crt"))
-    assert "save https://api.example/api/v1/trust/ca-bundle.pem as /etc/ca.crt\n" in text
-    assert "export SSL_CERT_FILE='/etc/ca.crt'\n" in text
+def test_a_file_without_a_bundle_warns_and_leaves_java_alone():
+    text = render("dotenv", local_paths=TrustPaths("ca.pem", "ca.pem"))
+    assert "REPLACE the authorities" in text
+    assert "JAVA_TOOL_OPTIONS" not in text
 
 
 def test_containers_get_plain_values_with_the_paths_of_their_mount():
@@ -126,7 +118,6 @@ def test_powershell_gets_quoted_values_and_the_certificate():
     assert "$env:CAMUNDA_CLUSTER_REGION = 'it''s $x'\n" in text
     assert "Save-Pem 'PEM'" in text
     assert "$env:SSL_CERT_FILE = $flowplane_bundle\n" in text
-    assert "$env:NODE_EXTRA_CA_CERTS = $flowplane_bundle\n" in text
 
 
 def authorities(file):
