@@ -270,7 +270,8 @@ class ArchiveForm(ChoiceForm):
     archive_days = forms.TypedChoiceField(
         label="Keep the log for",
         coerce=int,
-        help_text="Fewer days delete the older times permanently. Off deletes the whole archive. Backups are kept.",
+        help_text="Fewer days delete the older times permanently. Off deletes the whole archive. Both need an admin. "
+        "Backups are kept.",
     )
 
 

@@ -121,7 +121,7 @@ class ClusterChange(StrictSerializer):
     archive_days = _schedule_field(
         "archive_days",
         "Days of point-in-time recovery; 0 for off. Turning it on or off restarts the engine. Fewer days permanently "
-        "delete the older times.",
+        "delete the older times, so lowering the value also needs the scope `clusters:delete`.",
     )
 
 

@@ -25,7 +25,13 @@ from provisioning.policy.archives import (
     format_instant,
     time_refusal,
 )
-from provisioning.policy.backups import BackupUse, backup_refusal, is_backup_use_relevant, permission_for_backup
+from provisioning.policy.backups import (
+    BackupUse,
+    backup_refusal,
+    is_backup_use_relevant,
+    permission_for_archive_days,
+    permission_for_backup,
+)
 from provisioning.policy.changes import (
     Change,
     change_refusal,
@@ -66,6 +72,7 @@ __all__ = [
     "is_control_relevant",
     "maintenance_refusal",
     "may_run_while_stalled",
+    "permission_for_archive_days",
     "permission_for_backup",
     "permission_for_change",
     "permission_for_control",

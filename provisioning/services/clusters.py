@@ -192,9 +192,12 @@ def update_cluster(
     """Change a cluster's name, stage, deletion protection, backup schedule or days of point-in-time recovery.
 
     Only turning point-in-time recovery on or off restarts the engine.
+
+    Raises:
+        NotPermitted: `archive_days` is lower than before, and the actor may not delete backups.
     """
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
-    validator = validate_update(name, stage, is_protected, schedule, archive_days)
+    validator = validate_update(actor, name, stage, is_protected, schedule, archive_days)
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     return _apply_change(actor, cluster_id, expected_generation, change, validator)
 

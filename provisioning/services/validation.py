@@ -257,6 +257,7 @@ def _guess_release_state(region: Region, release: Release) -> ReleaseState:
 
 
 def validate_update(
+    actor: Actor,
     name: str | None,
     stage: str | None,
     is_protected: bool | None,
@@ -277,6 +278,7 @@ def validate_update(
             fields["is_protected"] = is_protected
         if archive_days is not None and archive_days != row.archive_days:
             _require_bounds("archive_days", archive_days)
+            actor.require(policy.permission_for_archive_days(current=row.archive_days, requested=archive_days))
             fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}
             if not (archive_days and row.archive_days):
                 steps = _validate_archive_switch(row, archive_days)

@@ -131,6 +131,16 @@ def test_changing_only_the_days_leads_back_to_the_backups(browser: Browser, alic
     assert "The log is kept for 1 day." in response.content.decode()
 
 
+@pytest.mark.parametrize(("days", "kept"), [(0, 7), (6, 7), (8, 8)])
+def test_a_developer_can_only_raise_the_days(
+    browser: Browser, acorn: Organization, archived: Cluster, days: int, kept: int
+) -> None:
+    session, data = browser(make_person(acorn, role=Role.DEVELOPER)), {"generation": 1, "archive_days": days}
+    for name in ("cluster_archive_preview", "cluster_archive"):
+        assert ("Ask an owner or admin" in session.post(page(name, archived.pk), data).text) == (days != kept)
+    assert Cluster.objects.get(pk=archived.pk).archive_days == kept
+
+
 def test_an_old_release_disables_the_button(browser: Browser, alice: Person, healthy: Cluster) -> None:
     Cluster.objects.filter(pk=healthy.pk).update(release="1.1.0")
     refusal = refusal_of(partial(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, archive_days=7))

@@ -21,10 +21,11 @@ from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation
 from provisioning.policy import format_instant
 from provisioning.services import schedules
 from tenants.db_time import database_now
-from tenants.models import AuditEvent
+from tenants.models import AuditEvent, Organization
+from tenants.roles import Role
 from tests.architecture.conftest import fingerprint_rows
 from tests.config.test_openapi import to_strict_schema
-from tests.factories import Person
+from tests.factories import Person, make_person
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.api.test_backups import error_of
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -420,3 +421,20 @@ def test_the_receipt_has_the_same_fields_for_old_and_new_deletions(client: APICl
     for stored, shown in ((old, new | {"store_emptied_at": None}), (new, new)):
         Operation.objects.update(deletion_report=stored)
         assert client.get(f"/api/v1/operations/{operation.pk}").json()["receipt"] == shown
+
+
+@pytest.mark.parametrize("days", [0, 6])
+def test_only_an_admin_lowers_the_days(api: Api, acorn: Organization, archived: Cluster, days: int) -> None:
+    developer = api(make_person(acorn, role=Role.DEVELOPER))
+    for query in ("?dry_run=true", ""):
+        refused = patch(developer, archived, query, archive_days=days, name="renamed")
+        assert refused.status_code == 403
+        assert "clusters:delete" in refused.json()["detail"]
+    assert (reloaded(archived).archive_days, reloaded(archived).name) == (7, archived.name)
+    assert patch(api(make_person(acorn, role=Role.ADMIN)), archived, archive_days=days).status_code == 202
+
+
+def test_a_developer_turns_the_archive_on_and_raises_its_days(api: Api, acorn: Organization, plain: Cluster) -> None:
+    developer = api(make_person(acorn, role=Role.DEVELOPER))
+    assert [patch(developer, plain, archive_days=days).status_code for days in (0, 7, 7, 8)] == [202] * 4
+    assert reloaded(plain).archive_days == 8
