@@ -19,6 +19,7 @@ from django.utils.timesince import timesince
 
 from common.errors import ControlPlaneError
 from console import buttons
+from console.audit_sentences import sentence_for
 from console.browsers import browser_name
 from console.labels import (
     STAGE_LABELS,
@@ -45,6 +46,7 @@ register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
 register.filter("audited", audited_changes_of)
+register.filter("audit_sentence", sentence_for)
 register.filter("figures", figures_of)
 register.filter("days", format_days)
 register.filter("time_text", format_time)

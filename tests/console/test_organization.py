@@ -145,7 +145,7 @@ def test_the_audit_page_shows_changed_values(browser: Browser, alice: Person) ->
     session = browser(alice)
     session.post(page("organization"), {"name": "Oak"})
     text = session.get(page("audit")).content.decode()
-    assert "organization.renamed" in text
+    assert 'title="organization.renamed">Renamed the organization<' in text
     assert "Acorn → Oak" in text
 
 
