@@ -141,6 +141,13 @@ def test_an_invitation_for_another_address_is_rejected(
     assert "This invitation was sent to another address." in text
 
 
+def test_the_billing_role_is_described_by_what_it_can_do(browser: Browser, acorn: Organization, alice: Person) -> None:
+    text = browser(alice).get(page("members")).text
+    assert "Read-only access to the plan and its limits" in text
+    assert "invoices" not in text
+    assert "Plan: " in browser(make_person(acorn, role=Role.BILLING)).get(page("organization")).text
+
+
 def test_the_audit_page_shows_changed_values(browser: Browser, alice: Person) -> None:
     session = browser(alice)
     session.post(page("organization"), {"name": "Oak"})
