@@ -20,7 +20,8 @@ from console.forms import ClusterForm, ClusterSettingsForm, CopySource, Deletion
 from console.labels import condition_rows
 from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
-from provisioning import selectors, services
+from provisioning import policy, selectors, services
+from provisioning.conditions import code_of
 from provisioning.enums import OperationKind, StepKind, StepState
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor
@@ -236,6 +237,11 @@ def poll_seconds(operation: OperationDetail | None) -> int:
 def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
     """Return the messages that the operation card or the region notice already shows."""
     shown = [operation.waits_for, operation.error_message] if operation else []
-    if detail.row.region.maintenance_since:
-        shown += [condition.message for condition in detail.conditions if "in maintenance" in condition.message]
+    if refusal := policy.maintenance_refusal(detail.situation):
+        # The condition of a cluster that could be observed has a reason of its own, and ends with the refusal.
+        shown += [
+            condition.message
+            for condition in detail.conditions
+            if code_of(condition) == refusal.code or condition.message.endswith(refusal.message)
+        ]
     return shown
