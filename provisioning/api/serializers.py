@@ -454,7 +454,7 @@ class PreviewSchema(serializers.Serializer[Any]):
 
     steps = ForeseenStepSchema(many=True)
     changes = ChangesField()
-    reversible = serializers.BooleanField(help_text="Whether the change can be undone after it has completed.")
+    reversible = serializers.BooleanField(help_text="Whether the change can be fully undone after it has completed.")
     way_back = serializers.CharField(
         allow_blank=True, help_text="How to undo the change, and until when. Empty if nothing would change."
     )

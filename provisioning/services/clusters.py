@@ -32,6 +32,7 @@ from provisioning.services.undo import (
     DRILL_UNDO_TEXT,
     REVERTIBLE_KINDS,
     describe_undo,
+    is_partly_reversible,
     is_reversible,
     soft_delete_cluster,
     validate_rollback,
@@ -73,6 +74,7 @@ class Preview:
     """The result of a dry run.
 
     Attributes:
+        is_partly_reversible: whether the log archive can bring back most of what an irreversible change replaces.
         interrupts_engine: whether clients will be disconnected.
         expected_seconds: the sum of the steps' typical durations.
         how_to_undo: how the change can be undone and until when; "" if nothing would change.
@@ -82,6 +84,7 @@ class Preview:
     steps: Sequence[StepKind]
     changes: Changes
     is_reversible: bool
+    is_partly_reversible: bool = False
     interrupts_engine: bool = False
     expected_seconds: float = 0.0
     how_to_undo: str = ""
@@ -124,11 +127,13 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         return Preview((), {}, is_reversible=True)
     usual = read.paces_of(operation.organization_id)
     paces = [usual[step] for step in steps]
-    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=operation.cluster.archive_days > 0)
+    is_archiving = operation.cluster.archive_days > 0
+    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=is_archiving)
     return Preview(
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),
         is_reversible=is_reversible(kind, steps, operation.changes),
+        is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,

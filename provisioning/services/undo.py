@@ -59,9 +59,8 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
 }
 _ARCHIVED_RESTORE_UNDO_TEXT = (
     "The current data is kept until the engine is healthy on the restored data. Until then you can cancel the restore, "
-    "and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, the current "
-    "data is deleted. As far as it was archived, you can get it back by restoring a time just before this restore, "
-    "while that time is in the retention."
+    "and the cluster rolls back automatically if it is not healthy in time. After that, you can restore a time just "
+    "before this restore, while the log archive keeps that time. Work that was not yet archived is permanently lost."
 )
 _SHORTER_ARCHIVE_UNDO_TEXT = (
     "You can change the setting back, but {} permanently deleted. Backups are kept, also those of a point in time."
@@ -108,6 +107,11 @@ def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Chang
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
 
+def is_partly_reversible(kind: OperationKind, *, is_archiving: bool) -> bool:
+    """Return whether the log archive can undo a completed change, except for the work that it does not have yet."""
+    return is_archiving and kind is OperationKind.RESTORE_BACKUP
+
+
 def _shortens_archive(changes: Changes) -> bool:
     before, after = changes.get("archive_days", (0, 0))
     return bool(after < (before or 0))
@@ -119,7 +123,7 @@ def describe_undo(kind: OperationKind, steps: Sequence[StepKind], changes: Chang
         return _SHORTER_ARCHIVE_UNDO_TEXT.format(
             "the times before the new retention are" if is_archiving else "the log archive is"
         )
-    if is_archiving and kind is OperationKind.RESTORE_BACKUP:
+    if is_partly_reversible(kind, is_archiving=is_archiving):
         return _ARCHIVED_RESTORE_UNDO_TEXT
     if is_archiving and kind is OperationKind.DELETE and StepKind.UNDO_WINDOW not in steps:
         return "The cluster’s data, its log archive and all its backups are deleted immediately."

@@ -284,7 +284,10 @@ def test_a_rollout_disables_the_restore(browser: Browser, alice: Person, archive
 def test_restoring_a_time_needs_the_name(browser: Browser, alice: Person, archived: Cluster, fake: FakeRegion) -> None:
     session, stored = browser(alice), set(fake.store.objects)
     url = link_of(show(session, archived, minute(30.5)), "act-restore")
-    assert "Cannot be undone once completed." in text_of(session, url)
+    text = text_of(session, url)
+    assert "Can be undone only as far as the log archive reaches." in text
+    assert "all later changes are removed from the cluster" in text
+    assert "Cannot be undone" not in text
     assert "Type “orders” to replace its data" in session.post(url, {"generation": 1, "typed_name": "x"}).text
     assert "has changed since you read it" in session.post(url, {"generation": 9, "typed_name": "orders"}).text
     assert set(fake.store.objects) == stored

@@ -261,7 +261,7 @@ def test_restore_in_place(client: APIClient, archived: Cluster, region: FakeRegi
     assert (operation["kind"], kinds(operation)) == ("restore_backup", kinds(preview))
     assert operation["changes"]["as_of"] == preview["changes"]["as_of"] == [None, format_instant(as_of)]
     assert "data_source" not in preview["changes"]
-    assert "restoring a time just before" in preview["way_back"]
+    assert "restore a time just before" in preview["way_back"]
     (backup,) = client.get(f"{CLUSTERS}/{archived.pk}/backups?reason=point_in_time").json()["items"]
     assert (backup["state"], backup["as_of"]) == ("completed", format_instant(as_of))
     until = manifests(region)[f"{archived.pk}/1/{backup['number']}/manifest.json"]["until"]
