@@ -19,7 +19,7 @@ from provisioning.models import Backup, Cluster, Operation, OperationStep
 from provisioning.placement import format_minute
 from tenants.db_time import database_now
 
-ARCHIVE = "Archived log"
+ARCHIVE = "Log archive"
 # An entry of `kept` is a name, which may be followed by this and a remark.
 SEPARATOR = ", "
 BEING_DELETED = f"{SEPARATOR}being deleted"

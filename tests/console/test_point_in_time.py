@@ -355,13 +355,13 @@ def test_a_link_to_a_deleted_cluster_switches_the_organization(
 
 # --- the deletion report ----------------------------------------------------------------------------------------------
 
-KEPT = {"kept": ["Archived log, until 2027-01-02 15:03 UTC"], "archive_kept_until": "2027-01-02T15:03:00Z"}
+KEPT = {"kept": ["Log archive, until 2027-01-02 15:03 UTC"], "archive_kept_until": "2027-01-02T15:03:00Z"}
 
 
 @pytest.mark.parametrize(
     ("entries", "sentence"),
     [
-        (KEPT, "Still kept Archived log, until 2027-01-02 15:03 UTC"),
+        (KEPT, "Still kept Log archive, until 2027-01-02 15:03 UTC"),
         ({}, "Waiting for the backup store to confirm"),
         ({"store_error": "The bucket locks its objects."}, "The bucket locks its objects."),
         ({"store_emptied_at": "2027-01-02T16:04:05Z"}, "All backups were gone by 2 Jan 2027 16:04:05 UTC."),

@@ -275,12 +275,12 @@ def test_the_report_follows_the_archive_and_the_last_backup_until_the_store_is_e
     backup, last_at = store_backup(alice, cluster, region, days_ago(20)), days_ago(3)
     region.add_point(cluster.pk, last_at)
     delete(alice, cluster)
-    assert report_of(cluster)["kept"][1].startswith("Archived log, until ")
+    assert report_of(cluster)["kept"][1].startswith("Log archive, until ")
     run_clock()
     until = last_at + timedelta(days=7, hours=1)
     assert report_of(cluster) == {
         "removed": ["Node 0"],
-        "kept": [name_of(backup), f"Archived log, until {format_minute(until)}"],
+        "kept": [name_of(backup), f"Log archive, until {format_minute(until)}"],
         "archive_kept_until": f"{until:%Y-%m-%dT%H:%M:%SZ}",
         "store_emptied_at": None,
         "store_error": "",
@@ -289,14 +289,14 @@ def test_the_report_follows_the_archive_and_the_last_backup_until_the_store_is_e
     Cluster.objects.filter(pk=cluster.pk).update(archive_days=2)  # as if five days had passed
     run_clock(hours=1)
     report = report_of(cluster)
-    assert (report["removed"], report["kept"]) == (["Node 0", "Archived log"], [name_of(backup)])
+    assert (report["removed"], report["kept"]) == (["Node 0", "Log archive"], [name_of(backup)])
     assert (report["archive_kept_until"], report["store_emptied_at"]) == (None, None)
     assert (stored(region, cluster.pk), reloaded(cluster).archive_days, due_in(cluster)) == (["1", "archive"], 0, None)
 
     services.delete_backup(actor=alice.actor, backup_id=backup.pk)
     run_clock()
     report = report_of(cluster)
-    assert (report["removed"], report["kept"]) == (["Node 0", "Archived log", name_of(backup)], [])
+    assert (report["removed"], report["kept"]) == (["Node 0", "Log archive", name_of(backup)], [])
     assert datetime.fromisoformat(report["store_emptied_at"]) >= backup.created_at.replace(microsecond=0)
     assert (stored(region, cluster.pk), due_in(cluster)) == ([], None)
 
@@ -318,7 +318,7 @@ def test_a_purge_in_a_locked_bucket_is_confirmed_only_when_the_last_version_is_g
             s3.client.enable_object_legal_hold(s3.settings.bucket, key)
         delete(alice, cluster, purge=True)
 
-        for key, name in ((manifest, name_of(backup)), (segment, "Archived log")):
+        for key, name in ((manifest, name_of(backup)), (segment, "Log archive")):
             run_clock(hours=1)
             report = report_of(cluster)
             assert f"{name}, being deleted" in report["kept"]
@@ -328,7 +328,7 @@ def test_a_purge_in_a_locked_bucket_is_confirmed_only_when_the_last_version_is_g
         report = report_of(cluster)
         assert (s3.versions(), report["kept"], report["store_error"]) == ([], [], "")
         assert report["store_emptied_at"]
-        assert set(report["removed"]) == {"Node 0", name_of(backup), "Archived log"}
+        assert set(report["removed"]) == {"Node 0", name_of(backup), "Log archive"}
 
 
 def test_a_purge_leaves_a_copy_the_backup_that_it_is_still_reading(
