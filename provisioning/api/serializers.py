@@ -121,7 +121,7 @@ class ClusterChange(StrictSerializer):
     archive_days = _schedule_field(
         "archive_days",
         "Days of point-in-time recovery; 0 for off. Turning it on or off restarts the engine. Fewer days permanently "
-        "delete the older times.",
+        "delete the older times, so lowering the value also needs the scope `clusters:delete`.",
     )
 
 
@@ -454,7 +454,7 @@ class PreviewSchema(serializers.Serializer[Any]):
 
     steps = ForeseenStepSchema(many=True)
     changes = ChangesField()
-    reversible = serializers.BooleanField(help_text="Whether the change can be undone after it has completed.")
+    reversible = serializers.BooleanField(help_text="Whether the change can be fully undone after it has completed.")
     way_back = serializers.CharField(
         allow_blank=True, help_text="How to undo the change, and until when. Empty if nothing would change."
     )

@@ -131,6 +131,16 @@ def test_changing_only_the_days_leads_back_to_the_backups(browser: Browser, alic
     assert "The log is kept for 1 day." in response.content.decode()
 
 
+@pytest.mark.parametrize(("days", "kept"), [(0, 7), (6, 7), (8, 8)])
+def test_a_developer_can_only_raise_the_days(
+    browser: Browser, acorn: Organization, archived: Cluster, days: int, kept: int
+) -> None:
+    session, data = browser(make_person(acorn, role=Role.DEVELOPER)), {"generation": 1, "archive_days": days}
+    for name in ("cluster_archive_preview", "cluster_archive"):
+        assert ("Ask an owner or admin" in session.post(page(name, archived.pk), data).text) == (days != kept)
+    assert Cluster.objects.get(pk=archived.pk).archive_days == kept
+
+
 def test_an_old_release_disables_the_button(browser: Browser, alice: Person, healthy: Cluster) -> None:
     Cluster.objects.filter(pk=healthy.pk).update(release="1.1.0")
     refusal = refusal_of(partial(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, archive_days=7))
@@ -274,7 +284,10 @@ def test_a_rollout_disables_the_restore(browser: Browser, alice: Person, archive
 def test_restoring_a_time_needs_the_name(browser: Browser, alice: Person, archived: Cluster, fake: FakeRegion) -> None:
     session, stored = browser(alice), set(fake.store.objects)
     url = link_of(show(session, archived, minute(30.5)), "act-restore")
-    assert "Cannot be undone once completed." in text_of(session, url)
+    text = text_of(session, url)
+    assert "Can be undone only as far as the log archive reaches." in text
+    assert "all later changes are removed from the cluster" in text
+    assert "Cannot be undone" not in text
     assert "Type “orders” to replace its data" in session.post(url, {"generation": 1, "typed_name": "x"}).text
     assert "has changed since you read it" in session.post(url, {"generation": 9, "typed_name": "orders"}).text
     assert set(fake.store.objects) == stored
@@ -342,13 +355,13 @@ def test_a_link_to_a_deleted_cluster_switches_the_organization(
 
 # --- the deletion report ----------------------------------------------------------------------------------------------
 
-KEPT = {"kept": ["Archived log, until 2027-01-02 15:03 UTC"], "archive_kept_until": "2027-01-02T15:03:00Z"}
+KEPT = {"kept": ["Log archive, until 2027-01-02 15:03 UTC"], "archive_kept_until": "2027-01-02T15:03:00Z"}
 
 
 @pytest.mark.parametrize(
     ("entries", "sentence"),
     [
-        (KEPT, "Still kept Archived log, until 2027-01-02 15:03 UTC"),
+        (KEPT, "Still kept Log archive, until 2027-01-02 15:03 UTC"),
         ({}, "Waiting for the backup store to confirm"),
         ({"store_error": "The bucket locks its objects."}, "The bucket locks its objects."),
         ({"store_emptied_at": "2027-01-02T16:04:05Z"}, "All backups were gone by 2 Jan 2027 16:04:05 UTC."),
