@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.activities import read_job_task
+from flowplane_engine.bpmn.cron import is_cron, next_occurrence
 from flowplane_engine.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.bpmn.source import NOTHING
@@ -192,8 +193,8 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
 
 def _check_timer(kind: TimerKind, text: str) -> str:
     """Return the error in a constant timer definition, or ""."""
-    if kind is TimerKind.CYCLE and (len(text.split()) > 1 or text.startswith("@")):
-        return "a cron expression, which is not supported yet: write a cycle such as R/PT1H"
+    if kind is TimerKind.CYCLE and is_cron(text):
+        return _check_cron(text)
     times = [text]
     if kind is TimerKind.CYCLE:
         match = _CYCLE.fullmatch(text)
@@ -205,3 +206,11 @@ def _check_timer(kind: TimerKind, text: str) -> str:
     # The interval comes last. A zero interval would repeat forever.
     is_possible = bool(moments) and (kind is not TimerKind.CYCLE or moments[-1] > 0)
     return "" if is_possible else f"which is not a {kind.value}"
+
+
+def _check_cron(text: str) -> str:
+    try:
+        next_occurrence(text, 0)
+    except ValueError:
+        return "which never matches, or is no supported cron expression (second minute hour day month weekday)"
+    return ""

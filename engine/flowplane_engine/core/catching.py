@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core.events import (
+    DECISIONS_FORMAT,
     Exit,
+    FormatRaised,
     IncidentReason,
     MessageSubscribed,
     SignalSubscribed,
@@ -83,6 +86,9 @@ class EventCatcher:
                 self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)
             elif isinstance(opened, SignalSubscription):
                 self._tokens.written_bytes += len(opened.name)
+            elif isinstance(opened, Timer) and self._state.format < DECISIONS_FORMAT and is_cron(opened.interval):
+                # The cycle came from an expression, so the deployment could not know.
+                self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
 
     # Triggering events ------------------------------------------------------------------------------------------------
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import astuple
 
-from flowplane_engine.bpmn.graph import EventType, Process
+from flowplane_engine.bpmn.cron import is_cron
+from flowplane_engine.bpmn.graph import Element, EventType, Process
 from flowplane_engine.bpmn.reader import ModelError
 from flowplane_engine.core.events import DECISIONS_FORMAT, FormatRaised, ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
@@ -98,7 +99,7 @@ class Deployments:
         if self._state.format >= DECISIONS_FORMAT:
             return
         if max_format < DECISIONS_FORMAT:
-            reason = "Decisions and forms need release 1.2.0 on all nodes. Deploy them when the upgrade has finished."
+            reason = "Decisions, forms and cron timers need release 1.2.0 on all nodes. Try again after the upgrade."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
 
@@ -207,7 +208,13 @@ def _content_of(model: Model | AddForm) -> bytes:
 
 
 def _needs_decisions_format(model: Model) -> bool:
-    return not isinstance(model, Process) or any(element and element.decision for element in model.elements)
+    return not isinstance(model, Process) or any(map(_is_of_decisions_format, filter(None, model.elements)))
+
+
+def _is_of_decisions_format(element: Element) -> bool:
+    event = element.event
+    has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)
+    return has_cron or element.decision is not None
 
 
 def _check_deployment(models: list[Model], changed: list[Model]) -> None:

@@ -183,8 +183,8 @@ class JobDeadlineUpdated(Event, tag=15):
 class TimerStarted(Event, tag=16):
     """A timer of `element` within the owner.
 
-    After the first time it repeats every `interval`, an ISO 8601 duration: `repetitions` times, or forever when that
-    is negative.
+    After the first time it repeats every `interval`, an ISO 8601 duration or a cron expression: `repetitions` times,
+    or forever when that is negative.
     """
 
     key: int
@@ -349,6 +349,7 @@ class MessageReturned(Event, tag=35):
 
 # Only data of format 3 has the following events.
 
+# Decisions, forms and cron timers need it.
 DECISIONS_FORMAT: Final = 3
 
 

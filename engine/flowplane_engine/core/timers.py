@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from flowplane_engine.bpmn.cron import is_cron, next_occurrence
 from flowplane_engine.bpmn.graph import TimerKind
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.mappings import describe
@@ -50,6 +51,8 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
 
 
 def _read_cycle(text: str, now: int) -> Schedule:
+    if is_cron(text):
+        return Schedule(next_occurrence(text, now), text, FOREVER)
     found = _CYCLE.fullmatch(text)
     if found is None:
         raise ValueError(text)
@@ -67,6 +70,8 @@ def _read_cycle(text: str, now: int) -> Schedule:
 
 def next_due(interval: str, previous: int, now: int) -> int:
     """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
+    if is_cron(interval):
+        return next_occurrence(interval, max(previous, now))
     due = due_time(interval, previous)
     if due <= previous:
         raise ValueError(f"an interval must be positive: {interval}")

@@ -13,6 +13,9 @@ import pytest
 from flowplane_engine.node.settings import read_settings
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.backup.store import SECRET_KEY, back_up, finish, progress, restart
+from tests.cluster.client import Client
+from tests.dmn.build import DISCOUNT
+from tests.formats.recorded import DECIDING, decide
 from tests.node.process import NodeProcess
 
 
@@ -77,6 +80,15 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
     node.stop()
     node.options = ("--data-epoch", "0")
     assert node.fail_to_start()[0] == 12
+
+
+def test_restored_decisions_keep_their_data_format(node, prefix):
+    node.deploy(DISCOUNT, DECIDING)
+    back_up(node)
+
+    restart(node, *prefix.restoring(1))
+
+    assert (decide(Client({0: node}), 100), node.status()["format"]) == (10, 3)
 
 
 def test_keys_issued_after_the_backup_are_not_reused(node, prefix):

@@ -95,9 +95,9 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
             "The intermediate catch event 'x' has several events, which is not supported yet.",
         ),
         (
-            catch("x", timer(cycle="0 0 9 * * MON")),
-            "The intermediate catch event 'x' has the timer '0 0 9 * * MON', a cron expression, which is not supported "
-            "yet: write a cycle such as R/PT1H.",
+            catch("x", timer(cycle="0 9 * * MON")),
+            "The intermediate catch event 'x' has the timer '0 9 * * MON', which never matches, or is no supported "
+            "cron expression (second minute hour day month weekday).",
         ),
         (
             throw("x", element("compensateEventDefinition", "c", waitForCompletion=False)),

@@ -180,3 +180,49 @@ def test_while_tokens_are_paused_deadlines_pass_and_messages_expire():
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay"], 0)
     scenario.wait(0)
     assert scenario.jobs() == ["pay", "remind"]
+
+
+# NOON is Friday, 15 January 2027, 08:00 UTC.
+@pytest.mark.parametrize(
+    ("cron", "times"),
+    [
+        ("0 0 9-17 * * MON-FRI", ["2027-01-15 09:00:00", "2027-01-15 10:00:00"]),
+        ("*/20 * * * * ?", ["2027-01-15 08:00:20", "2027-01-15 08:00:40"]),
+        (" 0 30 6 L * * ", ["2027-01-31 06:30:00", "2027-02-28 06:30:00"]),
+        ("0 0 0 13 * fri", ["2027-08-13 00:00:00", "2028-10-13 00:00:00"]),
+        ("0 0 0 ? * MON#1", ["2027-02-01 00:00:00", "2027-03-01 00:00:00"]),
+        ("0 0 0 * * 7", ["2027-01-17 00:00:00", "2027-01-24 00:00:00"]),
+        ("@daily", ["2027-01-16 00:00:00", "2027-01-17 00:00:00"]),
+    ],
+)
+def test_a_cron_timer_starts_instances_at_its_times(cron, times):
+    scenario = Scenario(process(start("start", timer(cycle=cron)), service_task("report"), end()))
+
+    for count, time in enumerate(times):
+        due = datetime.fromisoformat(f"{time}Z").timestamp()
+        scenario.wait(due - scenario.engine.state.now / 1000 - 1)
+        assert len(scenario.jobs()) == count
+        scenario.wait(1)
+        assert len(scenario.jobs()) == count + 1
+    assert scenario.engine.state.format == 3
+
+
+def test_a_cron_timer_from_a_variable_raises_the_format_and_fires_once_for_missed_times():
+    scenario = Scenario(reminder("=when"))
+    assert scenario.engine.state.format == 1
+    scenario.start({"when": "0 * * * * *"})
+
+    scenario.wait(3600)
+
+    assert (scenario.jobs(), scenario.engine.state.format) == (["pay", "remind"], 3)
+
+
+@pytest.mark.parametrize("cron", ["0 0 0 30 2 *", "61 * * * * *", "R * * * * *", "@often", "* * * * * * 2030", "a b"])
+def test_a_cron_expression_that_gives_no_time_is_refused_or_an_incident(cron):
+    with pytest.raises(CommandRejected, match="never matches, or is no supported cron"):
+        Scenario(reminder(cron))
+    scenario = Scenario(reminder("=when"))
+
+    scenario.start({"when": cron})
+
+    assert "needs a cycle" in scenario.problems()[0]

@@ -13,10 +13,11 @@ from pathlib import Path
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import catch, end, message, process, receive_task, service_task, signal, start, timer
 from tests.cluster.nodes import Cluster
+from tests.dmn.build import DISCOUNT, decision_task
 from tests.node.process import ROOT, NodeProcess
 
 # The commit that first wrote each data format. docs/engine.md has the same list.
-FIRST_COMMITS = {1: "eb17792", 2: "c808938"}
+FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "8eee726"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
@@ -32,6 +33,7 @@ MODELS = (
     ),
     process(start(), catch("sleep", timer("P36500D")), end(), process_id="sleeper"),
 )
+DECIDING = process(start(), decision_task("rate", "discount"), end(), process_id="deciding")
 
 
 def archive_of(version):
@@ -88,11 +90,22 @@ def assert_orders_finish(client):
     assert [deployed.process.version for deployed in client.deploy(*MODELS).deployments] == [1, 1]
 
 
+def decide(client, total):
+    """Return the result of an instance that evaluates a decision."""
+    start_request = pb.CreateProcessInstanceRequest(
+        bpmnProcessId="deciding", version=-1, variables=f'{{"total": {total}}}'
+    )
+    request = pb.CreateProcessInstanceWithResultRequest(request=start_request, requestTimeout=60_000)
+    return json.loads(client.call("CreateProcessInstanceWithResult", request).variables)["result"]
+
+
 def record(version, folder):
     (data := folder / "data").mkdir()
     program = check_out(FIRST_COMMITS[version], folder)
-    if version == 1:
+    if version != 2:
         with NodeProcess(data / "node-0", program=program) as node:
+            if version == 3:
+                node.deploy(DISCOUNT, DECIDING)
             leave_orders(node)
             servers = [node.log_server()]
     else:

@@ -2,6 +2,7 @@
 
 import subprocess
 
+import grpc
 import pytest
 from flowplane_engine import __version__
 from flowplane_engine.node.layout import FORMAT
@@ -9,7 +10,17 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.cluster.client import Client
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
-from tests.formats.recorded import FIRST_COMMITS, archive_of, assert_orders_finish, check_out, leave_orders, publish
+from tests.dmn.build import DISCOUNT
+from tests.formats.recorded import (
+    DECIDING,
+    FIRST_COMMITS,
+    archive_of,
+    assert_orders_finish,
+    check_out,
+    decide,
+    leave_orders,
+    publish,
+)
 from tests.node.process import ROOT, NodeProcess
 
 # The last commit of each earlier release.
@@ -43,6 +54,27 @@ def test_a_cluster_of_format_2_opens(tmp_path):
 
     with Cluster(tmp_path) as cluster:
         assert_orders_finish(cluster)
+
+
+def test_a_single_node_of_format_3_opens(tmp_path):
+    unpack(3, tmp_path)
+
+    with NodeProcess(tmp_path / "node-0") as node:
+        assert_orders_finish(client := Client({0: node}))
+
+        assert decide(client, 100) == 10
+
+
+def test_the_first_decision_raises_the_format_on_every_node(tmp_path):
+    with Cluster(tmp_path) as cluster:
+        assert {node.status()["format"] for node in cluster.nodes.values()} == {2}
+
+        cluster.deploy(DISCOUNT, DECIDING)
+
+        assert [decide(cluster, total) for total in (1, 100, 1, 100)] == [0, 10, 0, 10]
+        request = pb.EvaluateDecisionRequest(decisionId="discount", variables='{"total": 100}')
+        assert {cluster.call("EvaluateDecision", request).decisionOutput for _ in range(4)} == {"10"}
+        cluster.wait_until(lambda: {(it.folder / "format").read_text() for it in cluster.nodes.values()} == {"3\n"})
 
 
 # These need the repository's history, which a copy of the source lacks.
@@ -81,3 +113,23 @@ def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_lo
                 assert {node.status()["version"] for node in cluster.nodes.values()} == {version}
 
         load.check()
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(900)
+def test_decisions_wait_for_the_last_node_and_then_keep_the_previous_release_out(tmp_path):
+    earlier = check_out(RELEASES["1.1.0"], tmp_path)
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.start(3, program=earlier)
+        assert cluster.leaders()[1] != 3
+        with pytest.raises(grpc.RpcError, match="on all nodes"):
+            cluster.deploy(DISCOUNT)
+        cluster.nodes[3].stop()
+        cluster.wait_until_healthy()
+        cluster.deploy(DISCOUNT)
+        cluster.wait_until_equal()
+        cluster.nodes[2].stop()
+
+        for node_id in (2, 3):
+            cluster.launch(node_id, program=earlier)
+            assert cluster.nodes[node_id].wait() == 5
