@@ -86,6 +86,16 @@ class BackupStore:
         object.__setattr__(self, "endpoint", urlsplit(self.endpoint)._replace(path="").geturl())
 
 
+def require_store(store: BackupStore | None) -> BackupStore:
+    """Return a region's store, or raise `Permanent` if it has none."""
+    if store is None:
+        raise Permanent(
+            "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
+            "suspend and resume the cluster."
+        )
+    return store
+
+
 class StoreClient:
     """The `Bucket` of an S3 store. Every method raises `Temporary` if the store fails."""
 

@@ -16,7 +16,7 @@ from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, explain_failed_restore
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
@@ -210,7 +210,7 @@ class KubernetesBackend:
             Temporary: the engine is not responding.
         """
         assert desired.backup is not None
-        self._require_store()
+        require_store(self._settings.store)
         self._node(self._acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -219,7 +219,7 @@ class KubernetesBackend:
         Each running node downloads the backup next to its current data. A pod whose download failed at startup is
         replaced.
         """
-        self._require_store()
+        require_store(self._settings.store)
         fenced = self._acquire(desired, fencing_token)
         workload = read_workload(self._api, desired.cluster_id)
         for node_id, pod in workload.running_pods.items():
@@ -268,15 +268,15 @@ class KubernetesBackend:
             Permanent: the region has no store.
             Temporary: the store is not responding or refused the request.
         """
-        return StoreClient(self._require_store()).remove(backup)
+        return StoreClient(require_store(self._settings.store)).remove(backup)
 
     def archive(self, cluster_id: UUID) -> LogArchive:
         """See `ClusterBackend`."""
-        return LogArchive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
+        return LogArchive(StoreClient(require_store(self._settings.store), RECONCILE_TIMEOUT), cluster_id)
 
     def bucket(self) -> Bucket:
         """See `ClusterBackend`."""
-        return StoreClient(self._require_store())
+        return StoreClient(require_store(self._settings.store))
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """See `ClusterBackend`. Takes one request if the keys are unchanged."""
@@ -370,14 +370,6 @@ class KubernetesBackend:
                 fenced = self._acquire(desired, fencing_token)
         _require_not_terminating(fenced)
         return fenced
-
-    def _require_store(self) -> BackupStore:
-        if self._settings.store is None:
-            raise Permanent(
-                "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
-                "suspend and resume the cluster."
-            )
-        return self._settings.store
 
 
 def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:

@@ -8,12 +8,12 @@ from dataclasses import replace
 from typing import Any
 from uuid import UUID
 
-from common.errors import Permanent, Temporary
+from common.errors import Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
@@ -127,7 +127,7 @@ class LocalBackend:
         """
         assert desired.backup is not None
         self._require_region()
-        StoreClient(self._require_store(), RECONCILE_TIMEOUT).ensure_bucket()
+        StoreClient(require_store(self._settings.store), RECONCILE_TIMEOUT).ensure_bucket()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             node_of(cluster.node(BACKUP_NODE)).back_up(desired.backup)
@@ -140,7 +140,7 @@ class LocalBackend:
         fetch it first.
         """
         self._require_region()
-        self._require_store()
+        require_store(self._settings.store)
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             outdated = [
@@ -193,15 +193,15 @@ class LocalBackend:
             Permanent: the region has no store.
             Temporary: the store does not respond or denies access.
         """
-        return StoreClient(self._require_store()).remove(backup)
+        return StoreClient(require_store(self._settings.store)).remove(backup)
 
     def archive(self, cluster_id: UUID) -> LogArchive:
         """See `ClusterBackend`."""
-        return LogArchive(StoreClient(self._require_store(), RECONCILE_TIMEOUT), cluster_id)
+        return LogArchive(StoreClient(require_store(self._settings.store), RECONCILE_TIMEOUT), cluster_id)
 
     def bucket(self) -> Bucket:
         """See `ClusterBackend`."""
-        return StoreClient(self._require_store())
+        return StoreClient(require_store(self._settings.store))
 
     @translate_os_errors()
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
@@ -244,11 +244,6 @@ class LocalBackend:
             "An operator must install it with `flowplane engine install`, and add its folder to "
             "FLOWPLANE_ENGINE_RELEASES."
         )
-
-    def _require_store(self) -> BackupStore:
-        if self._settings.store is None:
-            raise Permanent("The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and related settings.")
-        return self._settings.store
 
     def _require_region(self) -> None:
         if not self._region.engines.is_dir():
