@@ -16,9 +16,9 @@ from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from tenants.models import AuditEvent
+from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
-from tests.architecture.test_permissions import body_of
 from tests.conftest import RestClient, WebClient, set_role
 from tests.factories import Person, make_invitation, make_person
 from tests.provisioning.rows import make_healthy, put_on_former_engine

@@ -7,45 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rest_framework.test import APIClient
 
 from tenants.roles import API_SCOPES, Role
+from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.factories import Person, make_person
-from tests.provisioning.api.conftest import cluster_body
 
 pytestmark = pytest.mark.django_db
 
 TABLE = Path(__file__).with_name("permissions.txt")
-
-# Valid bodies, so that only the role can cause a rejection.
-BODIES: dict[tuple[str, str], dict[str, Any]] = {
-    ("post", "/api/v1/organizations"): {"name": "Elm"},
-    ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
-    ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
-    ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
-    ("post", "/api/v1/clusters"): cluster_body(name="more"),
-    ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
-    ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
-    ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
-    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.2.1"},
-    ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
-}
-
-
-def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any]:
-    """Return a valid request body for the endpoint."""
-    if route.pattern.endswith("/transfer"):
-        return {"member_id": acorns.ids["member_id"]}
-    if route.pattern.endswith("/restore-backup"):
-        return {"backup": acorns.ids["backup_id"]}
-    if route.pattern.endswith("/restore-to-time"):
-        return {"as_of": acorns.restorable_at.isoformat()}
-    return BODIES.get((method, route.pattern), {})
 
 
 def is_allowed(client: APIClient, method: str, route: Route, acorns: TenantResources) -> bool:

@@ -28,7 +28,7 @@ from embedded.machine import database_up, prepare_machine
 from embedded.processes import run
 from embedded.scratch import engine_ports, free_port, temporary_folder
 from embedded.setup import CHECKOUT
-from tests.embedded.test_demo import read_until
+from tests.embedded.helpers import read_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

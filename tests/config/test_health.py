@@ -24,7 +24,7 @@ from provisioning.enums import ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, OperationStep, Region
 from provisioning.services import orphans, stale_database
 from tenants.models import MailKind, OutgoingMail
-from tests.config.test_archive import make_manifest
+from tests.config.archives import make_manifest
 from tests.conftest import WebClient
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request

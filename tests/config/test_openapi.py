@@ -18,6 +18,7 @@ from rest_framework.test import APIClient
 from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
+from tests.config.schemas import to_strict_schema
 from tests.conftest import RestClient
 from tests.factories import Person
 from tests.provisioning.api.conftest import cluster_body
@@ -114,20 +115,6 @@ def test_responses_match_their_schemas(
         )
         checked += 1
     assert checked >= 14
-
-
-def to_strict_schema(schema: Any) -> Any:
-    """Return the schema with undocumented members forbidden, and OpenAPI 3.0's `nullable` converted to JSON Schema."""
-    if isinstance(schema, list):
-        return [to_strict_schema(item) for item in schema]
-    if not isinstance(schema, dict):
-        return schema
-    plain = {name: to_strict_schema(value) for name, value in schema.items()}
-    if plain.get("type") == "object" and "properties" in plain and "additionalProperties" not in plain:
-        plain["additionalProperties"] = False
-    if plain.pop("nullable", False):
-        plain = {"anyOf": [plain, {"type": "null"}]}
-    return plain
 
 
 def test_the_document_says_how_to_get_a_token(document: dict[str, Any], settings: Any) -> None:

@@ -21,7 +21,7 @@ from embedded.machine import lock_home, prepare_machine, running, take_down
 from embedded.scratch import free_ports
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
-from tests.config.test_archive import exhaust, make_manifest
+from tests.config.archives import exhaust, make_manifest
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -21,7 +21,7 @@ from embedded.http_client import UserClient
 from embedded.processes import OsProcess, processes, runs_inside
 from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT
-from tests.embedded.test_home import modes_of_parents
+from tests.embedded.helpers import modes_of_parents, read_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -78,16 +78,6 @@ def laptop(folder: Path) -> Iterator[Laptop]:
     yield laptop
     laptop.finish("down", "--purge")
     assert laptop.remaining_processes() == []
-
-
-def read_until(running: subprocess.Popen[str], mark: str) -> str:
-    assert running.stdout is not None
-    output: list[str] = []
-    for line in running.stdout:
-        output.append(line)
-        if mark in line:
-            return "".join(output)
-    raise AssertionError(f"the process exited without printing {mark!r}:\n{''.join(output)}")
 
 
 def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:

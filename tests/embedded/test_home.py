@@ -9,14 +9,7 @@ import pytest
 from embedded.accounts import Account, find, require_access, service_account
 from embedded.errors import SetupError
 from embedded.home import MARKER, Home, locate, prepare, purge
-
-
-def modes_of_parents(path: Path) -> dict[Path, tuple[int, int, int]]:
-    return {
-        parent: (stat.S_IMODE(info.st_mode), info.st_uid, info.st_gid)
-        for parent in path.parents
-        if (info := parent.stat())
-    }
+from tests.embedded.helpers import modes_of_parents
 
 
 def test_root_uses_system_folders_and_other_users_xdg_folders() -> None:

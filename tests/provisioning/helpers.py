@@ -113,3 +113,10 @@ def migrate_catalogue(*names: str) -> None:
         historical_apps = loader.project_state(("provisioning", name)).apps
         for step in import_module(f"provisioning.migrations.{name}").Migration.operations:
             step.code(historical_apps, None)
+
+
+def reconcile_repeatedly(cluster: Cluster, times: int = 12) -> None:
+    for _ in range(times):
+        Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), lease_expires_at=None)
+        reconciler.reconcile_once(cluster.pk)
+    cluster.refresh_from_db()

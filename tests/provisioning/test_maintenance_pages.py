@@ -11,7 +11,7 @@ from tests.console.test_pages import Browser, page
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
-from tests.provisioning.test_regions import reconcile_repeatedly
+from tests.provisioning.helpers import reconcile_repeatedly
 
 
 def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person, region: FakeRegion) -> None:

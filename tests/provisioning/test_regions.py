@@ -17,7 +17,7 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from common.errors import Conflict, Permanent
-from provisioning import executor, periodic, reconciler, selectors, services
+from provisioning import executor, periodic, selectors, services
 from provisioning.backends.base import ClusterBackend
 from provisioning.enums import ConditionType, OperationState, RegionState
 from provisioning.errors import InvalidSpec, NoRegionAvailable, RegionUnreachable
@@ -28,6 +28,7 @@ from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
 from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import reconcile_repeatedly
 from tests.provisioning.rows import make_backup, make_healthy
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
@@ -68,13 +69,6 @@ def get_region(slug: str = "pretend") -> Region:
 
 def create(person: Person, **overrides: Any) -> Operation:
     return services.create_cluster(actor=person.actor, request=cluster_request(**overrides))
-
-
-def reconcile_repeatedly(cluster: Cluster, times: int = 12) -> None:
-    for _ in range(times):
-        Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), lease_expires_at=None)
-        reconciler.reconcile_once(cluster.pk)
-    cluster.refresh_from_db()
 
 
 # --- Capacity --------------------------------------------------------------------------------------------------------

@@ -18,8 +18,8 @@ from django.test import Client
 
 from tenants.models import OutgoingMail, User
 from tests.sign_in.visitor import PASSWORD, has_account, new_address, new_user, sign_in, signed_in_as
-from tests.tenants.test_accounts import actions_of
-from tests.tenants.test_races import committed
+from tests.tenants.accounts import actions_of
+from tests.tenants.transactions import committed
 
 pytestmark = pytest.mark.usefixtures("database")
 

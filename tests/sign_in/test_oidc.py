@@ -37,9 +37,8 @@ from tests.sign_in.visitor import (
     signed_in_as,
     text_of,
 )
-from tests.tenants.test_accounts import actions_of
-from tests.tenants.test_races import committed
-from tests.tenants.test_second_factor import code_of
+from tests.tenants.accounts import actions_of, code_of
+from tests.tenants.transactions import committed
 
 START, CALLBACK = "/accounts/oidc/login/", "/accounts/oidc/callback/"
 

@@ -13,8 +13,8 @@ from django.core.management import call_command
 from tenants.models import User
 from tests.architecture.routes import all_routes
 from tests.sign_in.visitor import PASSWORD, new_user, path_of, sign_in, text_of
-from tests.tenants.test_races import committed
-from tests.tenants.test_second_factor import code_of
+from tests.tenants.accounts import code_of
+from tests.tenants.transactions import committed
 
 SET_UP, ASK = "/accounts/2fa/required/", "/accounts/2fa/reauthenticate/"
 USERS = "/operator/tenants/user/"

@@ -8,7 +8,7 @@ from django.test import Client
 
 from tenants.models import MailKind, OutgoingMail
 from tests.sign_in.visitor import new_address, new_user
-from tests.tenants.test_races import committed
+from tests.tenants.transactions import committed
 
 pytestmark = pytest.mark.usefixtures("database")
 

@@ -9,7 +9,7 @@ from django.test import Client
 
 from tenants.models import User
 from tests.factories import make_invitation, make_person, make_user, unique
-from tests.tenants.test_races import committed
+from tests.tenants.transactions import committed
 
 PASSWORD = "a quiet harbour 7"
 

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
+from datetime import timedelta
+from typing import Any
 
 from django.contrib.postgres.functions import TransactionNow
 from django.core import mail as outbox
 from django.core.mail import EmailMessage
+from django.utils import timezone
 
-from tenants.models import OutgoingMail
+from tenants import services
+from tenants.models import MailKind, OutgoingMail
 from tenants.tasks import deliver_mail
 
 
@@ -25,3 +29,12 @@ def link_in(message: EmailMessage, part: str) -> str:
     """Return the path of the link that contains `part`."""
     (found,) = re.findall(rf"https?://[^/\s]+(/\S*{part}\S*)", str(message.body))
     return str(found)
+
+
+def queue(**fields: Any) -> OutgoingMail:
+    services.queue_mail(**{"kind": MailKind.UNKNOWN_ACCOUNT, "address": "somebody@example.com", **fields})
+    return OutgoingMail.objects.latest("created_at")
+
+
+def make_overdue(row: OutgoingMail) -> None:
+    OutgoingMail.objects.filter(pk=row.pk).update(due_at=timezone.now() - timedelta(minutes=1))

@@ -13,14 +13,13 @@ from django.utils import timezone
 
 from common.errors import NotFound
 from tenants import auth
-from tenants.models import AuditEvent, MailKind, OutgoingMail, User
+from tenants.models import MailKind, OutgoingMail, User
 from tests.conftest import WebClient
 from tests.factories import Person, make_user, unique
+from tests.tenants.accounts import PASSWORD, actions_of
 from tests.tenants.mailbox import deliver_all, link_in
 
 pytestmark = pytest.mark.django_db
-
-PASSWORD = "a-Very-l0ng-passphrase"
 
 
 def sign_up(client: WebClient, email: str, password: str = PASSWORD) -> Any:
@@ -29,11 +28,6 @@ def sign_up(client: WebClient, email: str, password: str = PASSWORD) -> Any:
 
 def sign_in(client: WebClient, email: str, password: str = PASSWORD) -> Any:
     return client.post("/accounts/login/", {"login": email, "password": password})
-
-
-def actions_of(user: User) -> list[str]:
-    events = AuditEvent.objects.filter(target_kind="user", target_id=str(user.pk)).order_by("at", "id")
-    return sorted(events.values_list("action", flat=True))
 
 
 def test_new_user_signs_up_confirms_and_signs_in(client: WebClient) -> None:

@@ -18,6 +18,7 @@ from tenants.auth.accounts import AccountAdapter
 from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail
 from tests.factories import make_invitation, make_organization, make_user
+from tests.tenants.mailbox import make_overdue, queue
 
 pytestmark = pytest.mark.django_db
 
@@ -26,15 +27,6 @@ UNREACHABLE = {
     "EMAIL_HOST": "127.0.0.1",
     "EMAIL_PORT": 1,
 }
-
-
-def queue(**fields: Any) -> OutgoingMail:
-    services.queue_mail(**{"kind": MailKind.UNKNOWN_ACCOUNT, "address": "somebody@example.com", **fields})
-    return OutgoingMail.objects.latest("created_at")
-
-
-def make_overdue(row: OutgoingMail) -> None:
-    OutgoingMail.objects.filter(pk=row.pk).update(due_at=timezone.now() - timedelta(minutes=1))
 
 
 def test_duplicate_tasks_send_a_mail_once() -> None:

@@ -8,14 +8,14 @@ from typing import Any
 from uuid import uuid4
 
 import pytest
-from django.db import connection, transaction
+from django.db import connection
 from django.db.models import Q
 
 from common.errors import ControlPlaneError
 from tenants import mail, services
 from tenants.models import Invitation, MailKind, Membership, OutgoingMail
-from tests.conftest import set_role
 from tests.factories import Person, make_audience, make_credential, make_invitation, make_person
+from tests.tenants.transactions import committed
 
 CONCURRENCY = 20
 
@@ -29,13 +29,6 @@ def owner(django_db_setup: None, django_db_blocker: Any) -> Iterator[Person]:
         own_mails = Q(user=person.user) | Q(invitation__organization=person.organization)
         committed(lambda: OutgoingMail.objects.filter(own_mails).delete())
         connection.close()
-
-
-def committed(action: Callable[[], Any]) -> Any:
-    """Run the action in its own transaction, under the system role."""
-    with transaction.atomic():
-        set_role("flowplane_system")
-        return action()
 
 
 def outcomes(action: Callable[[], Any]) -> list[str]:

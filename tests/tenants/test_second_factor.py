@@ -14,8 +14,8 @@ from django.test import Client
 
 from tenants.models import CacheEntry, OutgoingMail, User
 from tests.factories import make_user
-from tests.tenants.test_accounts import PASSWORD, actions_of
-from tests.tenants.test_races import committed
+from tests.tenants.accounts import PASSWORD, actions_of, code_of
+from tests.tenants.transactions import committed
 
 
 @pytest.fixture
@@ -29,10 +29,6 @@ def user(
         yield committed(lambda: make_user(password=PASSWORD))
         cache.clear()
         connection.close()
-
-
-def code_of(secret: str) -> dict[str, str]:
-    return {"code": totp.format_hotp_value(totp.hotp_value(secret, 1))}
 
 
 def enter_password(user: User) -> Client:

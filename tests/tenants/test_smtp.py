@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 from tenants import mail, services
 from tenants.models import OutgoingMail
 from tests.conftest import WebClient
-from tests.tenants.test_mail import make_overdue, queue
+from tests.tenants.mailbox import make_overdue, queue
 
 pytestmark = pytest.mark.django_db
 

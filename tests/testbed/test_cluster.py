@@ -11,7 +11,7 @@ import pytest
 
 from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.testbed import objects
-from tests.testbed.test_closed_network import OUTSIDE_ADDRESSES, route_to
+from tests.testbed.routes import OUTSIDE_ADDRESSES, route_to
 
 pytestmark = pytest.mark.kubernetes
 NAME = "testbed-site"

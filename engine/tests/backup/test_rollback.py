@@ -6,13 +6,7 @@ import sys
 
 from tests.backup.store import back_up, restart
 from tests.node.process import ROOT
-
-
-def later_release(change="pass"):
-    """Return the program of a release 1.2.1: this code, but for a change."""
-    lines = ["import flowplane_engine as engine", "engine.__version__ = '1.2.1'"]
-    lines += ["from flowplane_engine import __main__ as command", change, "command.main()"]
-    return "-c", "\n".join(lines)
+from tests.node.releases import later_release
 
 
 def upgrade(node):

@@ -12,10 +12,10 @@ import grpc
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.backup.test_rollback import later_release
 from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
+from tests.node.releases import later_release
 
 pytestmark = pytest.mark.timeout(900)
 

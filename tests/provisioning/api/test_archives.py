@@ -23,10 +23,10 @@ from provisioning.services import schedules
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tests.architecture.conftest import fingerprint_rows
-from tests.config.test_openapi import to_strict_schema
+from tests.config.schemas import to_strict_schema
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
-from tests.provisioning.api.test_backups import error_of
+from tests.provisioning.api.responses import error_of
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle, reloaded

@@ -19,6 +19,7 @@ from provisioning.models import Backup, Cluster, Operation
 from tenants.models import AuditEvent
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
+from tests.provisioning.api.responses import error_of
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import reconcile_until_idle
@@ -40,11 +41,6 @@ def healthy(alice: Person, region: FakeRegion) -> Cluster:
 def backup(healthy: Cluster) -> Backup:
     """A completed backup of the healthy cluster."""
     return make_backup(healthy)
-
-
-def error_of(response: Any) -> tuple[int, str, str]:
-    assert response.json()["detail"].endswith("."), response.content
-    return response.status_code, response.json()["code"], response.json().get("field", "")
 
 
 def test_backup_is_taken_and_listed(api: Api, alice: Person, region: FakeRegion) -> None:

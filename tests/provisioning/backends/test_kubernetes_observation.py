@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, restore_from
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
 from provisioning.backends.kubernetes.drift import first_difference
 from provisioning.backends.kubernetes.node_states import NodeState, query_nodes
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod, format_message
-from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.enums import StepKind
 from provisioning.planner import (
@@ -32,56 +29,21 @@ from provisioning.planner import (
 )
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, TaskState
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
-from tests.provisioning.backends.kubernetes_harness import FIRST, NEXT, SMALL
-
-CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
-NOW = datetime(2026, 11, 28, 12, 0, tzinfo=UTC)
-SETTINGS = KubernetesSettings("r", None, Path("chart"), Path("ca"), Path("key"), image="a/b")
-DESIRED = DesiredCluster(
-    CLUSTER_ID, 1, Lifecycle.RUNNING, FIRST, SMALL, f"{CLUSTER_ID}/1", f"{CLUSTER_ID}.region.example"
+from tests.provisioning.backends.kubernetes_harness import NEXT
+from tests.provisioning.backends.kubernetes_objects import (
+    CLUSTER_ID,
+    DESIRED,
+    NOW,
+    SETTINGS,
+    exited,
+    namespace,
+    pod,
+    ready,
+    stamp,
+    workload,
 )
+
 RESTORED = replace(DESIRED, data=DesiredData(1, BackupRef(CLUSTER_ID, 7)))
-LABELS = {"app.kubernetes.io/component": "engine", "flowplane.dev/cluster": str(CLUSTER_ID)}
-
-
-def stamp(seconds_ago: float) -> str:
-    return (NOW - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
-
-
-def namespace(**metadata: Any) -> dict[str, Any]:
-    return {"metadata": {"name": f"fp-{CLUSTER_ID}", "labels": LABELS, **metadata}}
-
-
-def workload(replicas: int = 1, release: str = "1.2.0", timeline: int = 0, age_seconds: float = 60) -> dict[str, Any]:
-    started = {"flowplane.dev/digest": DESIRED.digest, "flowplane.dev/release": release}
-    started["flowplane.dev/data-epoch"] = str(timeline)
-    return {
-        "metadata": {
-            "name": "engine",
-            "creationTimestamp": stamp(age_seconds),
-            "annotations": {"flowplane.dev/starts": "1"},
-        },
-        "spec": {"replicas": replicas, "template": {"metadata": {"annotations": started}}},
-    }
-
-
-def pod(desired: DesiredCluster = DESIRED, age_seconds: float = 60, **status: Any) -> dict[str, Any]:
-    annotations = {
-        "flowplane.dev/digest": desired.digest,
-        "flowplane.dev/release": desired.release.version,
-        "flowplane.dev/data-epoch": str(desired.data.timeline),
-        "flowplane.dev/restore-from": restore_from(desired.data),
-    }
-    metadata = {"name": "engine-0", "uid": "u", "labels": LABELS, "annotations": annotations}
-    return {"metadata": {**metadata, "creationTimestamp": stamp(age_seconds)}, "status": {"phase": "Running", **status}}
-
-
-def ready(desired: DesiredCluster = DESIRED, since: float = 60) -> dict[str, Any]:
-    return pod(
-        desired,
-        conditions=[{"type": "Ready", "status": "True", "lastTransitionTime": stamp(since)}],
-        containerStatuses=[{"name": "engine", "state": {"running": {}}, "restartCount": 0}],
-    )
 
 
 def objects_of(pod: dict[str, Any] | None = None, **parts: Any) -> ObservedObjects:
@@ -345,11 +307,6 @@ def test_lost_response_does_not_stop_a_serving_node_for_a_restore(tmp_path: Path
             query_nodes(api, "ns", RESTORED, objects_of(ready()).workload)
         restarted = objects_of(exited(6, state="running")).workload
         assert query_nodes(api, "ns", RESTORED, restarted)[0].fetch == (TaskState.DONE, "")
-
-
-def exited(code: int, desired: DesiredCluster = DESIRED, state: str = "waiting") -> dict[str, Any]:
-    container = {"name": "engine", "state": {state: {}}, "lastState": {"terminated": {"exitCode": code}}}
-    return pod(desired, containerStatuses=[container])
 
 
 def test_a_fetch_that_failed_at_the_start_counts_for_that_data_only() -> None:

@@ -15,7 +15,7 @@ from provisioning.backends.kubernetes.workload import Workload
 from provisioning.enums import StepKind
 from provisioning.planner import RetireNodes, StartEngine, Wait, next_action
 from provisioning.spec import DesiredCluster, ObservedCluster, TaskState
-from tests.provisioning.backends import test_kubernetes_observation as single
+from tests.provisioning.backends import kubernetes_objects as single
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
 
 DESIRED = replace(single.DESIRED, size=REPLICATED)

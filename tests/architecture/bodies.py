@@ -1,0 +1,34 @@
+"""A valid request body for each endpoint of the API."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.architecture.conftest import TenantResources
+from tests.architecture.routes import Route
+from tests.provisioning.api.conftest import cluster_body
+
+# Valid bodies, so that only the role can cause a rejection.
+BODIES: dict[tuple[str, str], dict[str, Any]] = {
+    ("post", "/api/v1/organizations"): {"name": "Elm"},
+    ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
+    ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
+    ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
+    ("post", "/api/v1/clusters"): cluster_body(name="more"),
+    ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": "1.2.1"},
+    ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
+}
+
+
+def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any]:
+    """Return a valid request body for the endpoint."""
+    if route.pattern.endswith("/transfer"):
+        return {"member_id": acorns.ids["member_id"]}
+    if route.pattern.endswith("/restore-backup"):
+        return {"backup": acorns.ids["backup_id"]}
+    if route.pattern.endswith("/restore-to-time"):
+        return {"as_of": acorns.restorable_at.isoformat()}
+    return BODIES.get((method, route.pattern), {})
