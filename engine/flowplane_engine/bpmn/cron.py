@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime
 from typing import Final
 
@@ -9,6 +10,8 @@ _FIELDS: Final = 6
 _MAX_LENGTH: Final = 200
 # The 29th of February falls on a given weekday every 28 years, or after 40 around a century.
 _MAX_YEARS: Final = 40
+# The library takes a range such as 9-9 for the whole field.
+_SINGLE_VALUE_RANGE: Final = re.compile(r"\b0*(\w{1,3})-0*\1\b(?:/\d+)?")
 
 
 def is_cron(text: str) -> bool:
@@ -25,7 +28,7 @@ def next_occurrence(text: str, after: int) -> int:
     # Few nodes need the library, so the others save its memory.
     from croniter import croniter  # type: ignore[import-untyped] # noqa: PLC0415
 
-    fields = text.lower().split()
+    fields = _SINGLE_VALUE_RANGE.sub(r"\1", text.lower()).split()
     # The library would choose a random value for these.
     is_random = any(part[:1] in ("r", "h") for field in fields for part in field.split(","))
     if is_random or len(text) > _MAX_LENGTH or not (len(fields) == _FIELDS or text.startswith("@")):

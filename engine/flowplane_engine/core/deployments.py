@@ -57,9 +57,11 @@ class Deployments:
             CommandRejected: one of them cannot be deployed.
         """
         read: list[tuple[str, Model]] = []
+        # Programs deploy at every start, and checking a large table takes a while.
+        checked = {file.xml: [file] for file in self._state.resources.latest_files.values()}
         for name, content in resources:
             try:
-                read += [(name, model) for model in read_models(name, content)]
+                read += [(name, model) for model in checked.get(content) or read_models(name, content)]
             except ModelError as error:
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
         changed = [(name, model) for name, model in read if not self._is_known(model)]

@@ -49,6 +49,7 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
             evaluated[current] = found = EvaluatedDecision(current)
             required = {name: evaluated[it].result for it in current.required for name in _names_of(it)}
             context.variables = {**given, **required} if required else given
+            context.spend(len(given) if required else 0)
             logic = current.logic
             found.result = _apply_table(logic, found, context) if isinstance(logic, Table) else logic.evaluate(context)
             # A table may give the same large variable in every rule.
@@ -95,7 +96,9 @@ def _apply_table(table: Table, found: EvaluatedDecision, context: Context) -> An
 def _combine(table: Table, found: EvaluatedDecision, context: Context) -> Any:
     results = [_as_result(table, values) for _, values in found.matches]
     if table.aggregation is not Aggregation.NONE:
-        return _calculate(_AGGREGATES[table.aggregation], results, context)
+        # An empty cell adds nothing, and must not make the sum null.
+        values = [it for it in results if it is not None or table.aggregation is Aggregation.COUNT]
+        return _calculate(_AGGREGATES[table.aggregation], values, context) if values else None
     if table.hit_policy in (HitPolicy.RULE_ORDER, HitPolicy.COLLECT):
         return results
     if len(results) > 1 and (table.hit_policy is HitPolicy.UNIQUE or not _calculate(_ARE_EQUAL, results, context)):

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cached_property
 from typing import TYPE_CHECKING
 
+from flowplane_engine.feel import Expression
+
 if TYPE_CHECKING:
-    from flowplane_engine.feel import Expression, UnaryTests
+    from flowplane_engine.feel import UnaryTests
 
 
 class HitPolicy(StrEnum):
@@ -49,14 +52,19 @@ class Output:
     default: Expression | None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Rule:
     """A row. `number` counts from 1."""
 
     id: str
     number: int
     conditions: list[UnaryTests]
-    results: list[Expression]
+    result_texts: list[str]
+
+    @cached_property
+    def results(self) -> list[Expression]:
+        """The cells of the output columns, compiled at their first use."""
+        return [Expression(text) for text in self.result_texts]
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,8 +15,9 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
 
 MAX_DECISIONS: Final = 500
-# Compiling these takes about a second, during which the node serves nothing.
-MAX_CELLS: Final = 50_000
+# The node serves nothing while it checks a new file, and these limits keep that to about a second.
+MAX_CELLS: Final = 10_000
+MAX_CHARACTERS: Final = 100_000
 MAX_EXPRESSION_LENGTH: Final = 20_000
 _OTHER_LOGIC: Final = (
     "context",
@@ -34,21 +35,24 @@ def read_file(root: XmlElement, xml: bytes) -> DecisionFile:
     """Return the decisions of a new file, without keys and versions. Raises `ModelError`."""
     problems = Problems()
     cells = sum(1 for _ in root.iter("{*}inputEntry", "{*}outputEntry"))
-    if cells > MAX_CELLS or len(_children(root, "decision")) > MAX_DECISIONS:
-        problems.add_message(f"A file can have at most {MAX_DECISIONS} decisions and {MAX_CELLS:,} cells.")
+    characters = sum(len(document.text(text)) for text in root.iter("{*}text"))
+    if cells > MAX_CELLS or characters > MAX_CHARACTERS or len(_children(root, "decision")) > MAX_DECISIONS:
+        limits = f"{MAX_DECISIONS} decisions, {MAX_CELLS:,} cells and {MAX_CHARACTERS:,} characters of FEEL"
+        problems.add_message(f"A file can have at most {limits}.")
         problems.check()
-    file = _Reader(problems).read(root, xml)
+    file = _Reader(problems, is_new=True).read(root, xml)
     problems.check()
     return file
 
 
 def restore_file(xml: bytes) -> DecisionFile:
     """Return the decisions of a file that was deployed before."""
-    return _Reader(Problems()).read(document.parse_xml(xml), xml)
+    return _Reader(Problems(), is_new=False).read(document.parse_xml(xml), xml)
 
 
 class _Reader:
-    def __init__(self, problems: Problems) -> None:
+    def __init__(self, problems: Problems, *, is_new: bool) -> None:
+        self._is_new = is_new
         self._problems = problems
         self._decision_id = ""
 
@@ -113,7 +117,7 @@ class _Reader:
         elif len(outputs) > 1 and len(names) < len(outputs):
             self._report("has several output columns, so each needs a name of its own")
         for rule in rules:
-            if (len(rule.conditions), len(rule.results)) != (len(inputs), len(outputs)):
+            if (len(rule.conditions), len(rule.result_texts)) != (len(inputs), len(outputs)):
                 self._report(f"has another number of cells in rule {rule.number} than it has columns")
         hit_policy, aggregation = self._read_hit_policy(table)
         if aggregation is not Aggregation.NONE and len(outputs) > 1:
@@ -137,20 +141,32 @@ class _Reader:
 
     def _read_output(self, column: XmlElement) -> Output:
         label, name = document.attribute(column, "label"), document.attribute(column, "name")
-        defaults = [self._read_expression(it, "a default output") for it in _children(column, "defaultOutputEntry")]
+        entries = filter(document.text, _children(column, "defaultOutputEntry"))
+        defaults = [self._read_expression(entry, "a default output") for entry in entries]
         return Output(document.attribute(column, "id"), label or name, name, defaults[0] if defaults else None)
 
     def _read_rule(self, row: XmlElement, number: int) -> Rule:
         purpose = f"a cell in rule {number}"
         conditions = [UnaryTests(self._read_text(cell, purpose)) for cell in _children(row, "inputEntry")]
-        for condition in conditions:
-            if condition.error:
-                self._report(f"has {purpose} that cannot be read: {condition.error}")
-        results = [self._read_expression(cell, purpose) for cell in _children(row, "outputEntry")]
-        return Rule(document.attribute(row, "id"), number, conditions, results)
+        results = [self._read_formula(cell, purpose) for cell in _children(row, "outputEntry")]
+        rule = Rule(document.attribute(row, "id"), number, conditions, results)
+        if self._is_new:
+            self._check_cells(rule, purpose)
+        return rule
+
+    def _check_cells(self, rule: Rule, purpose: str) -> None:
+        for condition in rule.conditions:
+            if advice := condition.likely_mistake:
+                self._report(f"has {shorten(condition.text)!r} in rule {rule.number}: {advice}")
+        errors = [cell.error for cell in rule.conditions] + [cell.error for cell in rule.results]
+        for error in filter(None, errors):
+            self._report(f"has {purpose} that cannot be read: {error}")
+
+    def _read_formula(self, element: XmlElement, purpose: str) -> str:
+        return f"={self._read_text(element, purpose).removeprefix('=') or 'null'}"
 
     def _read_expression(self, element: XmlElement, purpose: str) -> Expression:
-        expression = Expression(f"={self._read_text(element, purpose).removeprefix('=') or 'null'}")
+        expression = Expression(self._read_formula(element, purpose))
         if expression.error:
             self._report(f"has {purpose} that cannot be read: {expression.error}")
         return expression

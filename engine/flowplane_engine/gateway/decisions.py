@@ -8,6 +8,7 @@ from flowplane_engine.dmn.model import Table
 from flowplane_engine.feel import encode_json
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, read_variables
 from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 
 if TYPE_CHECKING:
     from flowplane_engine.dmn.evaluation import EvaluatedDecision
@@ -28,7 +29,7 @@ class DecisionCalls:
         decision, evaluation = await self._partition.submit(
             self._partition.engine.evaluate_decision, request.decisionId, max(request.decisionKey, 0), variables
         )
-        return gateway.EvaluateDecisionResponse(
+        response = gateway.EvaluateDecisionResponse(
             decisionKey=decision.key,
             decisionId=decision.id,
             decisionName=decision.name,
@@ -41,6 +42,10 @@ class DecisionCalls:
             failureMessage=evaluation.failure,
             tenantId=DEFAULT_TENANT,
         )
+        if response.ByteSize() > MAX_RESPONSE_BYTES:
+            # Clients refuse a larger response, and the explanation repeats the values.
+            response.ClearField("evaluatedDecisions")
+        return response
 
 
 def _describe(evaluated: EvaluatedDecision) -> gateway.EvaluatedDecision:

@@ -8,7 +8,7 @@ from flowplane_engine.core.recovery import repeat_requests
 from tests.bpmn.build import element, end, process, service_task, start, tag
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
-from tests.dmn.build import DISCOUNT, decision, decision_task, decisions, literal
+from tests.dmn.build import DISCOUNT, decision, decision_task, decisions, literal, table
 
 ORDER = process(start(), decision_task("rate", "discount", "percent"), service_task("pay"), end())
 FORM = ("address.form", b'{"id": "address", "components": []}')
@@ -50,6 +50,18 @@ def test_a_missing_or_failing_decision_is_an_incident_that_can_be_resolved():
     scenario.resolve()
 
     assert scenario.complete("pay")["percent"] == 10
+
+
+def test_many_evaluations_of_a_large_table_let_other_commands_in_between():
+    rules = [[str(number), "1"] for number in range(2000)]
+    again = [decision_task(f"rate-{number}", "large") for number in range(100)]
+    scenario = Scenario(process(start(), *again, end()), decisions(decision("large", table(["x"], ["y"], *rules))))
+
+    key = scenario.start({"x": 1})
+
+    assert key not in scenario.results
+    while key not in scenario.results:
+        scenario.wait(1)
 
 
 def test_only_a_changed_file_gets_a_new_version():

@@ -53,6 +53,16 @@ def test_several_outputs_make_a_context_and_a_default_applies_without_a_match():
     assert run(file, x=2) == {"a": "none", "b": "none"}
 
 
+def test_empty_cells_change_no_sum_and_no_count():
+    total, count = (
+        table(["x"], ["y"], *RULES, ["> 0", ""], policy="COLLECT", aggregation=it, default="")
+        for it in ("SUM", "COUNT")
+    )
+
+    assert run(decisions(decision("d", total)), x=25) == 5
+    assert run(decisions(decision("d", count)), x=0) == 0
+
+
 def test_a_decision_reads_those_that_it_requires_by_id_or_by_variable():
     file = decisions(
         decision("base", literal("x + 1")),
@@ -102,7 +112,11 @@ def test_earlier_versions_of_the_standard_and_other_encodings_are_read():
         ([decision("a", table([], ["y", "y"]))], "each needs a name of its own"),
         ([decision("a", table([], ["y"], policy="PRIORITY"))], "hit policy PRIORITY, which is not supported"),
         ([decision("a", table([], ["y", "z"], policy="COLLECT", aggregation="SUM"))], "a single output column"),
-        ([decision("a", table([], ["y"], *[["1"]] * 50_001))], "at most 500 decisions and 50,000 cells"),
+        ([decision("a", table([], ["y"], *[["1"]] * 10_001))], "at most 500 decisions, 10,000 cells"),
+        ([decision("a", table(["x"], ["y"], *[["1," * 5000 + "1", "1"]] * 10))], "100,000 characters"),
+        ([decision("a", table(["x"], ["y"], ["< 1,000", "1"]))], "'< 1,000' in rule 1: write numbers without"),
+        ([decision("a", table(["x"], ["y"], ["10-20", "1"]))], "write a range as"),
+        ([decision("a", table(["x"], ["y"], ["≥ 5", "1"]))], "write <=, >= or !="),
     ],
 )
 def test_a_file_that_cannot_be_evaluated_is_refused_by_name(parts, problem):

@@ -5,7 +5,7 @@ from flowplane_engine.feel import Context, EvaluationError, Expression, UnaryTes
 
 
 def matches(text, value):
-    context = Context({"limit": 10, "allowed": ["a", "b"], "is_open": True}, 0)
+    context = Context({"limit": 10, "allowed": ["a", "b"], "is_open": True, "is_paid": False}, 0)
     return UnaryTests(text).matches(Expression(f"={value}").evaluate(context), context)
 
 
@@ -38,12 +38,19 @@ def matches(text, value):
         ("limit > 5", '"anything"', None),
         ("is_open", "true", "false"),
         ('>= date("2030-01-01")', 'date("2030-01-01")', 'date("2029-12-31")'),
+        ("is_paid = false", "false", None),
         ('"none", > 5', '"none"', "5"),
     ],
 )
 def test_a_cell_tests_its_input(text, passing, failing):
     assert matches(text, passing) is True
     assert failing is None or matches(text, failing) is False
+
+
+@pytest.mark.parametrize("value", ["null", "1"])
+@pytest.mark.parametrize("text", ["gone", "gone > 5", "< gone", "[1..gone]", "not(gone)", "not(? > gone)"])
+def test_a_missing_variable_matches_nothing(text, value):
+    assert matches(text, value) is False
 
 
 @pytest.mark.parametrize("text", [">= 100", "[1..200]", "not(< 5)"])

@@ -55,3 +55,12 @@ def test_a_failure_is_in_the_response_and_an_unknown_decision_is_refused(harness
     assert "cannot be compared with a string" in response.failureMessage
     with refused(StatusCode.NOT_FOUND, "No decision with the id 'rates'"):
         evaluate(harness, {}, decisionId="rates")
+
+
+def test_a_response_that_would_be_too_large_has_only_the_result(harness):
+    file = decisions(decision("echo", table(["text"], ["same"], ["-", "text"])))
+    harness.gateway.DeployResource(pb.DeployResourceRequest(resources=[pb.Resource(name="echo.dmn", content=file)]))
+
+    response = evaluate(harness, {"text": "x" * 1_200_000}, decisionId="echo")
+
+    assert (len(response.decisionOutput), len(response.evaluatedDecisions)) == (1_200_002, 0)
