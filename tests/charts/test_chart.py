@@ -7,7 +7,6 @@ import itertools
 import json
 import re
 from collections.abc import Iterator
-from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
@@ -33,11 +32,11 @@ from tests.charts.cases import (
     render,
     run_helm,
 )
+from tests.charts.engine_objects import amount, container_of, pod_of, variables
 
 pytestmark = pytest.mark.kubernetes
 
 MANAGEMENT_PORT = 9600
-UNITS = {"": Decimal(1), "m": Decimal("0.001"), "Mi": Decimal(2**20), "Gi": Decimal(2**30), "Ti": Decimal(2**40)}
 HARMLESS_VOLUMES = {"configMap", "secret"}
 
 
@@ -51,33 +50,6 @@ def rendered(helm: str) -> dict[str, list[Object]]:
 def objects(request: pytest.FixtureRequest, rendered: dict[str, list[Object]]) -> list[Object]:
     """The objects of each case."""
     return rendered[request.param]
-
-
-def pod_of(objects: list[Object]) -> Object:
-    """Return the chart's only pod template."""
-    (template,) = (obj["spec"]["template"] for obj in objects if "template" in obj.get("spec", {}))
-    return template
-
-
-def container_of(objects: list[Object]) -> Object:
-    """Return the pod's only container."""
-    spec = pod_of(objects)["spec"]
-    (container,) = (*spec.get("initContainers", []), *spec["containers"])
-    return container
-
-
-def variables(container: Object) -> dict[str, str]:
-    """Return a container's environment variables that have literal values."""
-    return {
-        entry["name"].removeprefix("FLOWPLANE_ENGINE_"): entry["value"]
-        for entry in container["env"]
-        if "value" in entry
-    }
-
-
-def amount(quantity: str) -> Decimal:
-    number, unit = re.fullmatch(r"(\d+)(\D*)", quantity).groups()  # type: ignore[union-attr]
-    return Decimal(number) * UNITS[unit]
 
 
 def test_output_matches_the_golden_files(helm: str) -> None:

@@ -13,32 +13,13 @@ import yaml
 
 from tests.charts import cases, product_cases
 from tests.charts.cases import ARBITRARY_USER, SCRAPER, STORE, Object, Values, get_object, merged, minimal
+from tests.charts.customized import BOTH, LIMITED, PRODUCT, ZONES
+from tests.charts.engine_objects import container_of, pod_of, variables
 from tests.charts.product_cases import EXTERNAL, external
-from tests.charts.test_chart import container_of, pod_of, variables
-from tests.charts.test_product import containers, pod, pods, secrets
+from tests.charts.product_objects import containers, pod, pods, secrets
 
 pytestmark = pytest.mark.kubernetes
 
-LIMITED = {"resources": {"limits": {"cpu": "500m"}}}
-ZONES = {"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule"}
-BOTH: Values = {
-    "global": {"imageRegistry": "mirror.example:5000/team", "imagePullSecrets": [{"name": "mirror"}]},
-    "image": {"pullSecrets": ["mirror", "own"]},
-    "commonLabels": {"cost-centre": "42"},
-    "commonAnnotations": {"corp.example/owner": "platform"},
-    "podLabels": {"sidecar.istio.io/inject": "false"},
-    "podAnnotations": {"linkerd.io/inject": "disabled"},
-    "podSecurityContext": ARBITRARY_USER,
-    "extraEnv": [{"name": "NO_PROXY", "value": ".svc"}],
-    "extraEnvFrom": [{"secretRef": {"name": "proxy"}}],
-    "extraVolumes": [{"name": "client", "secret": {"secretName": "client"}}],
-    "extraVolumeMounts": [{"name": "client", "mountPath": "/client"}],
-    "caBundle": {"existingConfigMap": "trust", "key": "bundle.pem"},
-    "serviceAccount": {"annotations": {"corp.example/role": "r"}},
-    "service": {"annotations": {"corp.example/internal": "true"}},
-    "scheduling": {"topologySpreadConstraints": [ZONES]},
-    "networkPolicy": {"extraEgress": [{"to": product_cases.host("198.51.100.9"), "ports": [{"port": 26379}]}]},
-}
 ENGINE = merged(
     minimal(**BOTH, **LIMITED),
     {
@@ -47,21 +28,6 @@ ENGINE = merged(
         "tokenKeys": {"existingConfigMap": "keys", "key": "jwks.json"},
         "backupStore": {**STORE, "existingSecret": "store", "secretKeys": {"accessKey": "ID"}},
         "quota": {"extraCpuMillis": 100, "extraMemoryMiB": 1024, "extraDiskMiB": 512},
-    },
-)
-PRODUCT = merged(
-    external(**BOTH),
-    {
-        **dict.fromkeys(("web", "worker", "clock", "watch", "migration"), LIMITED),
-        "secrets": {"withMetricsToken": True, "secretKeys": {"masterKeys": "KEYS", "metricsToken": "TOKEN"}},
-        "database": {"secretKeys": {"system": "uri"}},
-        "broker": {"secretKeys": {"url": "REDIS_URL"}},
-        "authority": {"secretKeys": {"key": "ca.key"}},
-        "service": {"ipFamilyPolicy": "PreferDualStack"},
-        "ingress": {"enabled": True, "className": "alb", "externalTls": True},
-        "httpRoute": {"enabled": True, "parentRefs": [{"name": "edge"}]},
-        "monitoring": {"serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
-        "networkPolicy": {"metricsFrom": SCRAPER},
     },
 )
 

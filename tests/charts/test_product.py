@@ -24,6 +24,15 @@ from tests.charts.product_cases import (
     golden_texts,
     render,
 )
+from tests.charts.product_objects import (
+    READ_BY_WATCH,
+    REPLACED,
+    USED_PERMISSIONS,
+    containers,
+    pod,
+    pods,
+    secrets,
+)
 
 pytestmark = pytest.mark.kubernetes
 
@@ -56,32 +65,6 @@ def rendered(helm: str) -> dict[str, list[Object]]:
 def objects(request: pytest.FixtureRequest, rendered: dict[str, list[Object]]) -> list[Object]:
     """The objects of each case."""
     return rendered[request.param]
-
-
-def pods(objects: list[Object]) -> Iterator[tuple[str, Object]]:
-    """Yield the component label and spec of each pod template."""
-    for obj in objects:
-        if obj["kind"] in ("StatefulSet", "Deployment", "Job"):
-            template = obj["spec"]["template"]
-            yield template["metadata"]["labels"]["app.kubernetes.io/component"], template["spec"]
-
-
-def pod(objects: list[Object], component: str) -> Object:
-    return dict(pods(objects))[component]
-
-
-def containers(spec: Object) -> list[Object]:
-    return [*spec.get("initContainers", []), *spec["containers"]]
-
-
-def secrets(spec: Object) -> dict[str, set[str]]:
-    """Return the keys that a pod can read from each Secret."""
-    keys: dict[str, set[str]] = {}
-    for volume in spec["volumes"]:
-        sources = [source.get("secret") for source in volume.get("projected", {}).get("sources", [])]
-        for source in filter(None, sources):
-            keys.setdefault(source["name"], set()).update(item["key"] for item in source["items"])
-    return keys
 
 
 def strings(value: Any) -> Iterator[str]:
@@ -320,29 +303,6 @@ def test_selectors_match_their_pods(objects: list[Object]) -> None:
         elif obj["kind"] in ("StatefulSet", "Deployment", "PodDisruptionBudget"):
             selector = obj["spec"]["selector"]["matchLabels"]
             assert selector.items() <= pod_labels[selector["app.kubernetes.io/component"]].items()
-
-
-# The permissions that the Kubernetes backend's calls need, listed separately so that an unused grant fails a test.
-READ_BY_WATCH = {
-    "namespaces", "pods", "persistentvolumeclaims", "serviceaccounts", "resourcequotas", "limitranges",
-    "networkpolicies", "secrets", "configmaps", "services", "statefulsets", "poddisruptionbudgets",
-}  # fmt: skip
-APPLIED = READ_BY_WATCH - {"namespaces", "pods", "persistentvolumeclaims"}
-REPLACED = {"resourcequotas", "limitranges", "networkpolicies", "poddisruptionbudgets"}
-FORMER_ENGINE_RESOURCES = {"deployments", "jobs"}
-USED_PERMISSIONS = {
-    **{key: {"list", "create", "patch", "delete"} for key in APPLIED},
-    **{key: {"list", "create", "patch", "update", "delete"} for key in REPLACED},
-    "namespaces": {"get", "list", "create", "patch", "delete"},
-    "configmaps": {"get", "list", "create", "patch", "delete"},
-    "secrets": {"get", "list", "create", "patch", "delete"},
-    "statefulsets": {"get", "list", "create", "patch", "delete"},
-    "persistentvolumeclaims": {"list", "delete"},
-    "pods": {"list", "delete"},
-    "pods/proxy": {"get", "create"},
-    "events": {"list"},
-    **{key: {"list", "delete"} for key in FORMER_ENGINE_RESOURCES},
-}
 
 
 def permissions_of(role: Object) -> dict[str, set[str]]:

@@ -11,9 +11,9 @@ import yaml
 
 from tests.charts import cases
 from tests.charts.cases import Object, run_helm
+from tests.charts.dry_run import assert_stored_unchanged
 from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, render
-from tests.charts.test_product import READ_BY_WATCH, USED_PERMISSIONS
-from tests.charts.test_server import assert_stored_unchanged
+from tests.charts.product_objects import READ_BY_WATCH, USED_PERMISSIONS
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 
 pytestmark = pytest.mark.kubernetes

@@ -9,9 +9,8 @@ from django.urls import reverse
 
 from tenants.models import User
 from tests.conftest import WebClient
+from tests.console.pages import PASSWORD
 from tests.factories import make_user
-
-PASSWORD = "a quiet harbour 7"
 
 
 def test_signing_up_leads_to_the_mailbox_and_the_link_signs_in(client: WebClient) -> None:

@@ -16,7 +16,7 @@ from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
-from tests.console.test_clusters import clusters, operations, page
+from tests.console.pages import clusters, operations, page, text_of
 from tests.factories import Person, make_person
 from tests.provisioning.rows import make_backup, make_healthy
 
@@ -33,12 +33,6 @@ def healthy(orders: ClusterDetail) -> Cluster:
 def backup(healthy: Cluster) -> Backup:
     """Create a completed backup of Alice's cluster."""
     return make_backup(healthy)
-
-
-def text_of(client: WebClient, url: str) -> str:
-    response = client.get(url)
-    assert response.status_code == 200, response.content
-    return str(response.content.decode())
 
 
 def test_a_backup_is_taken_with_a_button(browser: Browser, alice: Person, healthy: Cluster) -> None:

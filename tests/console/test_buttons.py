@@ -1,20 +1,17 @@
 """A button is enabled exactly if its service accepts the request, and a disabled one shows the service's sentence."""
 
-import re
 from datetime import timedelta
 from functools import partial
-from html import unescape
 
 import pytest
-from django.db import transaction
 from django.utils import timezone
 
-from common.errors import ControlPlaneError
 from provisioning import access, services
 from provisioning.models import Cluster, Operation, Region
 from provisioning.spec import ClusterRequest
+from tests.console.buttons import refusal_of, shown_buttons
 from tests.console.conftest import REGION
-from tests.console.test_pages import page
+from tests.console.pages import page
 from tests.provisioning.rows import make_backup, make_healthy
 
 
@@ -67,26 +64,6 @@ SITUATIONS = {
     "undo window": (lambda owner, backup: services.request_deletion(**owner), set()),
     "undo window closed": (close_undo_window, {"Undo deletion", "Cancel operation"}),
 }
-
-
-def refusal_of(service):
-    with transaction.atomic():
-        try:
-            service()
-        except ControlPlaneError as error:
-            return error.message
-        finally:
-            transaction.set_rollback(True)
-    return ""
-
-
-def shown_buttons(html):
-    """Return each button's label, and the text that describes it if it is disabled."""
-    shown = {}
-    for attributes, label in re.findall(r'<(?:a|button) class="btn[^"]*"( id="[^>]*)>([^<]+)</', html):
-        reason = re.search(r' disabled aria-describedby="([^"]+)"', attributes)
-        shown[label] = unescape(re.search(f'id="{reason[1]}">.*</span> (.*)</p>', html)[1]) if reason else ""
-    return shown
 
 
 @pytest.mark.parametrize("name", SITUATIONS)

@@ -13,7 +13,7 @@ from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
-from tests.console.test_clusters import clusters, operations, page
+from tests.console.pages import clusters, operations, page, text_of
 from tests.factories import Person
 from tests.provisioning.rows import make_healthy
 
@@ -25,12 +25,6 @@ def healthy(alice: Person) -> Cluster:
     """Create a healthy cluster for Alice on a channel with a newer release."""
     request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.2.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
-
-
-def text_of(client: WebClient, url: str) -> str:
-    response = client.get(url)
-    assert response.status_code == 200, response.content
-    return str(response.content.decode())
 
 
 def test_resize_and_upgrade_are_shown_only_when_available(browser: Browser, alice: Person, healthy: Cluster) -> None:

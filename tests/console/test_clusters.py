@@ -8,34 +8,18 @@ from typing import Any
 
 import pytest
 from django.db.models.functions import Now
-from django.urls import reverse
 
 from provisioning import services
 from provisioning.enums import StepKind
-from provisioning.models import Cluster, ClusterQuerySet, Operation, OperationStep, Region, Release
+from provisioning.models import Cluster, OperationStep, Region, Release
 from provisioning.selectors import ClusterDetail
-from tenants.scoping import OrganizationQuerySet
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
+from tests.console.pages import clusters, operations, page
 from tests.factories import Person
 from tests.provisioning.rows import make_healthy
 
 Browser = Callable[[Person], WebClient]
-
-
-def page(name: str, *args: object) -> str:
-    """Return a console page's URL."""
-    return reverse(f"console:{name}", args=args)
-
-
-def clusters(person: Person) -> ClusterQuerySet:
-    """Return the clusters of a user's organization."""
-    return Cluster.objects.for_organization(person.organization.pk)
-
-
-def operations(person: Person) -> OrganizationQuerySet[Operation]:
-    """Return the operations of a user's organization."""
-    return Operation.objects.for_organization(person.organization.pk)
 
 
 def test_a_valid_form_creates_a_cluster_and_shows_it(

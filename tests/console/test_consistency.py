@@ -11,8 +11,7 @@ from provisioning.models import Cluster, Operation
 from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.console.conftest import REGION
-from tests.console.test_changes import text_of
-from tests.console.test_pages import Browser, page
+from tests.console.pages import Browser, page, text_of
 from tests.factories import Person
 from tests.provisioning.rows import make_backup, make_healthy
 

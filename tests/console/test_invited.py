@@ -13,9 +13,7 @@ from django.db.models.functions import Now
 from tenants.models import Invitation, Organization
 from tenants.scoping import scope
 from tests.conftest import WebClient, web_role
-from tests.console.test_account import PASSWORD
-from tests.console.test_changes import text_of
-from tests.console.test_pages import Browser, page
+from tests.console.pages import PASSWORD, Browser, page, text_of
 from tests.factories import Person, make_invitation
 from tests.tenants.mailbox import deliver_all, link_in
 

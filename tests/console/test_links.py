@@ -11,8 +11,7 @@ from provisioning.selectors import ClusterDetail
 from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
 from tests.conftest import WebClient
-from tests.console.test_changes import text_of
-from tests.console.test_pages import Browser, page
+from tests.console.pages import Browser, page, text_of
 from tests.factories import Person, make_credential, make_invitation, make_membership, make_organization
 from tests.provisioning.rows import make_backup
 

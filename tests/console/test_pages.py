@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from uuid import uuid4
 
 import pytest
@@ -14,10 +13,9 @@ from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
+from tests.console.pages import Browser, page
 from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
 from tests.provisioning.rows import make_backup
-
-Browser = Callable[[Person], WebClient]
 
 CLUSTER_PAGES = ("cluster", "cluster_live", "cluster_connect", "cluster_backups")
 CLUSTER_WRITE_PAGES = (
@@ -29,11 +27,6 @@ CLUSTER_WRITE_PAGES = (
     "cluster_upgrade",
 )
 ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization")
-
-
-def page(name: str, *args: object) -> str:
-    """Return a console page's URL."""
-    return reverse(f"console:{name}", args=args)
 
 
 @pytest.mark.parametrize("role", list(Role))

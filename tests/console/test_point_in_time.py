@@ -24,10 +24,9 @@ from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
+from tests.console.buttons import refusal_of, shown_buttons
 from tests.console.conftest import REGION
-from tests.console.test_backups import text_of
-from tests.console.test_buttons import refusal_of, shown_buttons
-from tests.console.test_pages import Browser, page
+from tests.console.pages import Browser, page, text_of
 from tests.factories import Person, make_membership, make_organization, make_person
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_healthy

@@ -6,8 +6,7 @@ from provisioning import services
 from provisioning.errors import RegionUnreachable
 from provisioning.services import regions
 from tenants.actor import SYSTEM
-from tests.console.test_changes import text_of
-from tests.console.test_pages import Browser, page
+from tests.console.pages import Browser, page, text_of
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
