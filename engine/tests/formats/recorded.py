@@ -17,7 +17,7 @@ from tests.dmn.build import DISCOUNT, decision_task
 from tests.node.process import ROOT, NodeProcess
 
 # The commit that first wrote each data format. docs/engine.md has the same list.
-FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "8eee726"}
+FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
