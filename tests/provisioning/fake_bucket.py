@@ -22,7 +22,7 @@ class FakeBucket:
 
     objects: dict[str, bytes] = field(default_factory=dict)
     modified_at: dict[str, datetime] = field(default_factory=dict)
-    on_request: Callable[[], None] = lambda: None
+    on_request: Callable[[], None] | None = None
     requests: int = 0
 
     def keys(self, prefix: str) -> Iterator[str]:
@@ -59,7 +59,8 @@ class FakeBucket:
 
     def _request(self) -> None:
         self.requests += 1
-        self.on_request()
+        if self.on_request is not None:
+            self.on_request()
 
 
 def chain_of(began_at: datetime) -> str:
