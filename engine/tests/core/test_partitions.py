@@ -104,7 +104,7 @@ def test_a_message_in_flight_follows_a_migrated_instance():
     cluster.settle()
 
     cluster.publish("paid", order)
-    cluster.do(2, "migrate_instance", key, deployed.process.key, {})
+    cluster.do(2, "migrate_instance", key, deployed.model.key, {})
     cluster.settle()
 
     assert [found for found, _ in cluster.jobs("send")] == [key]

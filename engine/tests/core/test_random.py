@@ -99,7 +99,7 @@ def disturb(scenario, random, wait):
             # The same process in another version: nothing may change for the instance.
             changed = engine.state.latest["process"].xml + b" "
             (deployed,) = scenario.do(engine.deploy, [("model.bpmn", changed)])
-            scenario.do(engine.migrate_instance, scenario.root(wait.owner).key, deployed.process.key, {})
+            scenario.do(engine.migrate_instance, scenario.root(wait.owner).key, deployed.model.key, {})
         case "variables":
             scenario.do(engine.set_variables, wait.owner.key, b'{"own":2,"new":3}', is_local=random.random() < 0.5)
         case "nonsense":

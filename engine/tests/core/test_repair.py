@@ -38,7 +38,7 @@ def key_of(scenario, element_id):
 
 def deploy(scenario, *path):
     (deployed,) = scenario.do(scenario.engine.deploy, [("next.bpmn", process(*path))])
-    return deployed.process.key
+    return deployed.model.key
 
 
 # Modification ---------------------------------------------------------------------------------------------------------
@@ -219,7 +219,7 @@ def test_a_migration_puts_no_waiting_token_on_another_branch():
     scenario.complete("a")
     (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", model("ba"))])
     with pytest.raises(CommandRejected, match="Tokens wait at 'join'"):
-        scenario.do(scenario.engine.migrate_instance, key, deployed.process.key, {})
+        scenario.do(scenario.engine.migrate_instance, key, deployed.model.key, {})
 
 
 def test_a_called_instance_can_be_repaired_but_not_ended():
@@ -231,7 +231,7 @@ def test_a_called_instance_can_be_repaired_but_not_ended():
     called = job.process_instance.key
     longer = process(start(), service_task("pay"), service_task("ship"), process_id="called")
     (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", longer)])
-    scenario.do(scenario.engine.migrate_instance, called, deployed.process.key, {})
+    scenario.do(scenario.engine.migrate_instance, called, deployed.model.key, {})
     for change in (([], [job.owner.key]), ([Activation("ship")], [called])):
         with pytest.raises(CommandRejected, match=f"parent instance {key}"):
             scenario.do(scenario.engine.modify_instance, called, *change)
