@@ -71,8 +71,7 @@ def read_business_rule_task(source: Source, xml: XmlElement, element: Element) -
     decision_id, name = document.attribute(called, "decisionId"), document.attribute(called, "resultVariable")
     if not decision_id or not name:
         source.problems.add(xml, "needs a decision id and a result variable")
-    if document.attribute(called, "bindingType") not in ("", "latest"):
-        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
+    _check_binding(source, xml, called)
     element.behavior = Behavior.DECIDE
     element.decision = DecisionCall(source.read_value(xml, "a decision id", decision_id), name)
 
@@ -124,11 +123,16 @@ def read_call(source: Source, xml: XmlElement, element: Element) -> None:
     process_id = "" if called is None else document.attribute(called, "processId")
     if not process_id:
         source.problems.add(xml, "does not specify which process it calls")
-    if called is not None and document.attribute(called, "bindingType") not in ("", "latest"):
-        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
+    if called is not None:
+        _check_binding(source, xml, called)
     returns_all = called is None or document.flag(called, "propagateAllChildVariables", default=True)
     passes_all = called is None or document.flag(called, "propagateAllParentVariables", default=True)
     element.call = Call(source.read_value(xml, "a process id", process_id), returns_all, passes_all)
+
+
+def _check_binding(source: Source, xml: XmlElement, called: XmlElement) -> None:
+    if document.attribute(called, "bindingType") not in ("", "latest"):
+        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
 
 
 def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> Loop:

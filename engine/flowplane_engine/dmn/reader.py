@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.problems import Problems, shorten
+from flowplane_engine.bpmn.source import MAX_EXPRESSION_LENGTH
 from flowplane_engine.dmn.model import Aggregation, Decision, DecisionFile, HitPolicy, Input, Output, Rule, Table
 from flowplane_engine.feel import Expression, UnaryTests
 
@@ -18,7 +19,6 @@ MAX_DECISIONS: Final = 500
 # The node serves nothing while it checks a new file, and these limits keep that to about a second.
 MAX_CELLS: Final = 10_000
 MAX_CHARACTERS: Final = 100_000
-MAX_EXPRESSION_LENGTH: Final = 20_000
 _OTHER_LOGIC: Final = (
     "context",
     "invocation",
