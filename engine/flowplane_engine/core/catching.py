@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core.events import (
-    DECISIONS_FORMAT,
     Exit,
     FormatRaised,
     IncidentReason,
@@ -18,6 +17,7 @@ from flowplane_engine.core.events import (
     TimerStarted,
     WaitEnded,
 )
+from flowplane_engine.core.formats import DECISIONS_FORMAT
 from flowplane_engine.core.instances import NO_VARIABLES, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE, find_excess, has_room
 from flowplane_engine.core.partitioning import ALL_OTHERS

@@ -11,8 +11,9 @@ from msgspec.structs import astuple
 from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Element, EventType, Process
 from flowplane_engine.bpmn.reader import ModelError
-from flowplane_engine.core.events import DECISIONS_FORMAT, FormatRaised, ProcessDeployed, ResourceDeployed, WaitEnded
+from flowplane_engine.core.events import ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
+from flowplane_engine.core.formats import DECISIONS_FORMAT, require_format
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -67,8 +68,7 @@ class Deployments:
         changed = [(name, model) for name, model in read if not self._is_known(model)]
         _check_deployment([model for _, model in read], [model for _, model in changed])
         waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
-        if any(_needs_decisions_format(model) for _, model in changed):
-            self._raise_format(max_format)
+        require_format(self._tokens, max((_format_of(model) for _, model in changed), default=1), max_format)
         for name, model in changed:
             if isinstance(model, Process):
                 self._install(name, model, waits[model.id])
@@ -96,14 +96,6 @@ class Deployments:
             if any(decisions[decision.id] is not decision for decision in latest.decisions):
                 return False
         return _content_of(latest) == _content_of(model)
-
-    def _raise_format(self, max_format: int) -> None:
-        if self._state.format >= DECISIONS_FORMAT:
-            return
-        if max_format < DECISIONS_FORMAT:
-            reason = "Decisions, forms and cron timers need release 1.2.0 on all nodes. Try again after the upgrade."
-            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
-        self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
 
     def _install_resource(self, model: DecisionFile | Form) -> None:
         deployed, key = self._state.resources, self._state.next_key()
@@ -209,14 +201,17 @@ def _content_of(model: Model | AddForm) -> bytes:
     return model.content if isinstance(model, Form | AddForm) else model.xml
 
 
-def _needs_decisions_format(model: Model) -> bool:
-    return not isinstance(model, Process) or any(map(_is_of_decisions_format, filter(None, model.elements)))
+def _format_of(model: Model) -> int:
+    """Return the lowest data format that can hold a model."""
+    if not isinstance(model, Process):
+        return DECISIONS_FORMAT
+    return max(map(_format_of_element, filter(None, model.elements)))
 
 
-def _is_of_decisions_format(element: Element) -> bool:
+def _format_of_element(element: Element) -> int:
     event = element.event
     has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)
-    return has_cron or element.decision is not None
+    return DECISIONS_FORMAT if has_cron or element.decision is not None else 1
 
 
 def _check_deployment(models: list[Model], changed: list[Model]) -> None:

@@ -15,7 +15,6 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.events import (
-    DECISIONS_FORMAT,
     ClockSetBack,
     IncidentReason,
     JobReleased,
@@ -29,6 +28,7 @@ from flowplane_engine.core.events import (
     WaitEnded,
 )
 from flowplane_engine.core.execution import Execution
+from flowplane_engine.core.formats import LATEST_FORMAT
 from flowplane_engine.core.instances import NO_VARIABLES, Incident, Job, MessageSubscription, PostponedStep, Timer
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
@@ -272,7 +272,7 @@ class Engine:
 
     # Processes ------------------------------------------------------------------------------------------------------
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int = DECISIONS_FORMAT) -> list[Deployed]:
+    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int = LATEST_FORMAT) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
         deployed = self._deployments.deploy(resources, max_format)
         self._execution.run()

@@ -11,7 +11,6 @@ are JSON documents, stored as they came.
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Final
 
 import msgspec
 
@@ -347,10 +346,7 @@ class MessageReturned(Event, tag=35):
     process_id: str
 
 
-# Only data of format 3 has the following events.
-
-# Decisions, forms and cron timers need it.
-DECISIONS_FORMAT: Final = 3
+# Only data of format 3 or later has the following events.
 
 
 class FormatRaised(Event, tag=36):

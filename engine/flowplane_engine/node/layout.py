@@ -6,6 +6,7 @@ import json
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.formats import LATEST_FORMAT
 from flowplane_engine.files import write_durably
 from flowplane_engine.node.problems import CannotRun, Problem
 
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
 
 LAYOUT_FILE: Final = "layout.json"
 # The highest data format that this release reads. docs/engine.md lists them.
-FORMAT: Final = 3
+FORMAT: Final = LATEST_FORMAT
 
 
 @dataclass(frozen=True, slots=True)

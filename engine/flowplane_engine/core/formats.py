@@ -1,0 +1,34 @@
+"""The data formats that features need. Data keeps the lowest one, so that an earlier release can take over."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.events import FormatRaised
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.tokens import Tokens
+
+DECISIONS_FORMAT: Final = 3
+CONDITIONS_FORMAT: Final = 4
+LATEST_FORMAT: Final = CONDITIONS_FORMAT
+
+_NEEDS: Final = {
+    DECISIONS_FORMAT: "Decisions, forms and cron timers need release 1.2.0",
+    CONDITIONS_FORMAT: "Conditional events, ad hoc subprocesses and changes to user tasks need release 1.3.0",
+}
+
+
+def require_format(tokens: Tokens, needed: int, max_format: int) -> None:
+    """Raise the data's format if it is lower. `max_format` is the highest one that all nodes read.
+
+    Raises:
+        CommandRejected: a node could not read the data any more.
+    """
+    if tokens.state.format >= needed:
+        return
+    if max_format < needed:
+        reason = f"{_NEEDS[needed]} on all nodes. Try again after the upgrade."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+    tokens.emit(FormatRaised(needed))
