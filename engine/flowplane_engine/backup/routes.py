@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.backup.location import Source
 from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.backup.restoring import fetch, is_available_locally
-from flowplane_engine.node.management import NOT_READY, BadRequest, HttpResponse, json_response
+from flowplane_engine.node.management import NOT_READY, BadRequest, json_response
 from flowplane_engine.node.versions import Origin
+from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -29,6 +29,10 @@ _USER_TASK_HEADERS = {
     "taskSchedule": ("dueDate", "followUpDate"),
     "formDefinition": ("formKey",),
 }
+_NATIVE_USER_TASK_HEADERS = _USER_TASK_HEADERS | {
+    "formDefinition": ("formKey", "externalReference"),
+    "priorityDefinition": ("priority",),
+}
 _LISTS = {"candidateGroups", "candidateUsers"}
 _VARIABLE = re.compile(r"=\s*(?!(?:null|true|false)\b)(?P<name>[^\W\d]\w*)(?:\.\w+)*")
 
@@ -80,9 +84,8 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
     """Configure an element as a user task: a job with the assignment in its headers."""
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
-    if (form := document.extension(xml, "formDefinition")) is not None:
-        element.job.form_id = document.attribute(form, "formId")
-    for extension_name, names in _USER_TASK_HEADERS.items():
+    element.job.name, element.job.form_id = document.attribute(xml, "name"), read_form_id(xml)
+    for extension_name, names in (_NATIVE_USER_TASK_HEADERS if is_native else _USER_TASK_HEADERS).items():
         extension = document.extension(xml, extension_name)
         for name in names if extension is not None else ():
             text = document.attribute(extension, name)
@@ -91,6 +94,12 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
             if text:
                 value = source.read_value(xml, f"a value for {name}", text)
                 element.job.computed_headers[f"io.camunda.zeebe:{name}"] = value
+
+
+def read_form_id(xml: XmlElement) -> str:
+    """Return the id of the form that a user task or a start event links, or ""."""
+    form = document.extension(xml, "formDefinition")
+    return "" if form is None else document.attribute(form, "formId")
 
 
 def _read_job(source: Source, xml: XmlElement, job_type: Expression) -> Job:

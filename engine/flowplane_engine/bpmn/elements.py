@@ -80,6 +80,9 @@ def read_process(draft: Draft) -> None:
     draft.process.root = draft.add(draft.xml, Behavior.SCOPE, None)
     _check_settings(draft, draft.xml)
     _read_content(draft, draft.xml, draft.process.root, depth=0)
+    draft.process.name = document.attribute(draft.xml, "name")
+    if (start := draft.process.root.start) is not None:
+        draft.process.start_form_id = activities.read_form_id(draft.origins[start])
 
 
 def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: int) -> None:

@@ -94,13 +94,14 @@ class Mapping:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A job definition. `computed_headers` are evaluated when the job is created. `form_id` is a user task's form."""
+    """A job definition. `computed_headers` are evaluated when the job is created. User tasks have the last two."""
 
     type: Expression
     retries: Expression
     headers: bytes = b"{}"
     computed_headers: dict[str, Expression] = field(default_factory=dict)
     form_id: str = ""
+    name: str = ""
 
 
 @dataclass(slots=True, eq=False)
@@ -210,6 +211,7 @@ class Process:
         by_id: elements by their BPMN id; a LOOP, not the activity in it.
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
+        start_form_id: the form that its start event without a trigger links.
         resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
@@ -223,6 +225,8 @@ class Process:
     by_id: dict[str, Element] = field(default_factory=dict)
     root: Element = field(init=False)
     start_events: list[Element] = field(default_factory=list)
+    name: str = ""
+    start_form_id: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
 

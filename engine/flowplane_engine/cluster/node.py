@@ -25,9 +25,9 @@ from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.layout import FORMAT
-from flowplane_engine.node.management import HttpResponse
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.node.problems import Problem
+from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -6,7 +6,8 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from flowplane_engine.log.errors import LogUnavailable
-from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
+from flowplane_engine.node.management import NOT_READY, json_response
+from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -10,7 +10,7 @@ from __future__ import annotations
 import heapq
 from typing import TYPE_CHECKING, assert_never
 
-from flowplane_engine.core import requests
+from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.deployments import Deployed, Deployments
@@ -32,9 +32,9 @@ from flowplane_engine.core.formats import LATEST_FORMAT
 from flowplane_engine.core.instances import NO_VARIABLES, Incident, Job, MessageSubscription, PostponedStep, Timer
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
-from flowplane_engine.core.messages import MessageBroker
+from flowplane_engine.core.messages import Correlation, MessageBroker
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.repair import Activation, Repair
+from flowplane_engine.core.repair import Modification, Repair, check_can_end, find_element_instance
 from flowplane_engine.core.snapshot import load_state, save_state
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from flowplane_engine.dmn.model import Decision
 
 __all__ = [
-    "Activation",
     "CommandRejected",
     "Deployed",
     "DueItemFailed",
@@ -316,23 +315,13 @@ class Engine:
     def cancel_instance(self, key: int) -> None:
         """Cancel a process instance and everything in it."""
         instance = self._find_process_instance(key)
-        self._check_can_end(instance)
+        check_can_end(instance)
         self._tokens.terminate(instance)
         self._execution.run()
 
-    def modify_instance(self, key: int, activations: Sequence[Activation], terminations: Sequence[int]) -> None:
+    def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
-        instance = self._find_process_instance(key)
-        ends = [self._find_instance(element_key) for element_key in terminations]
-        for end in ends:
-            if end.process_instance is not instance:
-                raise CommandRejected(
-                    RejectionCode.INVALID_ARGUMENT,
-                    f"{end.key} is not an element instance of the process instance {key}.",
-                )
-        if self._repair.would_end(instance, activations, ends):
-            self._check_can_end(instance)
-        self._repair.modify(instance, activations, ends)
+        self._repair.modify(self._find_process_instance(key), modification)
         self._execution.run()
 
     def migrate_instance(self, key: int, target_process_key: int, element_ids: Mapping[str, str]) -> None:
@@ -343,21 +332,13 @@ class Engine:
 
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
-        instance = self._find_instance(scope_key)
+        instance = find_element_instance(self.state, scope_key)
         check_room(instance, variables)
         if is_local:
             self._tokens.write(scope_key, variables)
         else:
             self._tokens.distribute(instance, variables)
         self._execution.run()
-
-    def _find_instance(self, key: int) -> ElementInstance:
-        instance = self.state.instances.get(key)
-        if instance is None or key in self.state.processes:
-            raise CommandRejected(
-                RejectionCode.NOT_FOUND, f"No active element instance has the key {key}: it may have ended."
-            )
-        return instance
 
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.instances.get(key)
@@ -366,15 +347,6 @@ class Engine:
                 RejectionCode.NOT_FOUND, f"No running process instance has the key {key}: it may have ended."
             )
         return instance
-
-    @staticmethod
-    def _check_can_end(instance: ElementInstance) -> None:
-        if instance.parent is not None:
-            raise CommandRejected(
-                RejectionCode.INVALID_STATE,
-                f"The process instance {instance.key} was started by a call activity: "
-                f"to end it, use its parent instance {instance.parent.process_instance.key}.",
-            )
 
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
@@ -439,6 +411,18 @@ class Engine:
                 self._tokens.steps.append((incident.owner, incident.step))
         self._execution.run()
 
+    # User tasks -----------------------------------------------------------------------------------------------------
+
+    def change_user_task(
+        self, key: int, changes: Mapping[str, str], max_format: int = LATEST_FORMAT, *, only_if_unassigned: bool = False
+    ) -> None:
+        """Set attributes of a user task (`core.assignments`); "" removes one."""
+        user_tasks.change_user_task(self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned)
+
+    def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES) -> None:
+        """Complete a user task with its result and continue the process."""
+        self.complete_job(user_tasks.find_user_task(self.state, key).key, variables)
+
     # Messages and signals -------------------------------------------------------------------------------------------
 
     def publish_message(
@@ -456,6 +440,18 @@ class Engine:
         key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id)
         self._execution.run()
         return key
+
+    def correlate_message(self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES) -> Correlation:
+        """Give a message to those on this partition who wait for it now. `deliver_message` reaches the others."""
+        correlation = self._messages.correlate_now(name, correlation_key, variables)
+        self._execution.run()
+        return correlation
+
+    def deliver_message(self, subscription_key: int, variables: bytes) -> list[int]:
+        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        instance_keys = self._messages.deliver(subscription_key, variables)
+        self._execution.run()
+        return instance_keys
 
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:
         """Deliver a signal to all subscribers and return a key for the client."""

@@ -361,4 +361,14 @@ class ResourceDeployed(Event, tag=37):
     resource: AddResource
 
 
+# Only data of format 4 or later has the following events.
+
+
+class JobHeadersChanged(Event, tag=38):
+    """A user task was assigned or changed. These are all of its headers."""
+
+    key: int
+    headers: bytes
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 import msgspec
 
-from flowplane_engine.bpmn.activities import FORM_KEY_HEADER
+from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
@@ -37,6 +37,7 @@ from flowplane_engine.core.limits import (
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings, read_retries
 from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.core.user_tasks import prepare_headers
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, EvaluationError, as_text, decode_json, encode_json
 
@@ -165,6 +166,8 @@ class Execution:
             headers = documents.merge(job.headers, encode_json(computed))
         if job.form_id and (form := self._state.resources.latest_forms.get(job.form_id)):
             headers = documents.merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
+        if type_ == NATIVE_USER_TASK_TYPE:
+            headers = prepare_headers(headers or job.headers, self._state.now)
 
         def create() -> None:
             self._tokens.written_bytes += len(type_) + len(headers)

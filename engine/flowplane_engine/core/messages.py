@@ -6,7 +6,7 @@ the message by a request. If it has moved on meanwhile, it returns the message f
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.events import (
     MessageCorrelated,
@@ -26,6 +26,14 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.tokens import Tokens
+
+
+class Correlation(NamedTuple):
+    """Who got a message. For each further process, `remote_subscriptions` has those that wait on other partitions."""
+
+    message_key: int
+    instance_keys: list[int]
+    remote_subscriptions: list[list[int]]
 
 
 class MessageBroker:
@@ -56,30 +64,71 @@ class MessageBroker:
             *(wait.process_id for wait in state.remote_subscriptions.get((name, correlation_key), {}).values()),
             *state.message_starts.get(name, ()),
         }
-        if excess := find_excess(variables, len(processes)):
-            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
-        key = state.next_key()
-        self._tokens.emit(
-            MessagePublished(key, name, correlation_key, variables, state.now + max(ttl_ms, 0), message_id)
-        )
-        self._offer(state.messages[key], processes)
+        message = self._add(name, correlation_key, variables, len(processes), ttl_ms=ttl_ms, message_id=message_id)
+        self._offer(message, processes)
         if ttl_ms <= 0:
-            self._tokens.emit(MessageExpired(key))
-        return key
+            self._tokens.emit(MessageExpired(message.key))
+        return message.key
 
-    def _offer(self, message: Message, processes: set[str]) -> None:
-        """Give a message to a waiting instance of each of these processes, or else start one with it."""
+    def correlate_now(self, name: str, correlation_key: str, variables: bytes) -> Correlation:
+        """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
+        state, topic = self._state, (name, correlation_key)
+        waiting = {wait.process_id for wait in state.message_subscriptions.get(topic, {}).values()}
+        remote: dict[str, list[int]] = {}
+        for wait in state.remote_subscriptions.get(topic, {}).values():
+            if wait.process_id not in waiting:
+                remote.setdefault(wait.process_id, []).append(wait.key)
+        processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
+        if not processes and not remote:
+            return Correlation(0, [], [])
+        message = self._add(name, correlation_key, variables, len(processes))
+        instance_keys = self._offer(message, processes)
+        self._tokens.emit(MessageExpired(message.key))
+        return Correlation(message.key, instance_keys, list(remote.values()))
+
+    def deliver(self, subscription_key: int, variables: bytes) -> list[int]:
+        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        subscription = self._state.waits.get(subscription_key)
+        if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
+            return []
+        instance_key = subscription.owner.process_instance.key
+        self._catcher.receive(subscription, variables)
+        return [instance_key]
+
+    def _add(
+        self,
+        name: str,
+        correlation_key: str,
+        variables: bytes,
+        receivers: int,
+        *,
+        ttl_ms: int = 0,
+        message_id: str = "",
+    ) -> Message:
+        if excess := find_excess(variables, receivers):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
+        key, expires_at = self._state.next_key(), self._state.now + max(ttl_ms, 0)
+        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id))
+        return self._state.messages[key]
+
+    def _offer(self, message: Message, processes: set[str]) -> list[int]:
+        """Give a message to a waiting instance of each of these processes, or else start one with it.
+
+        Return the keys of the process instances of this partition that got it.
+        """
+        instance_keys = []
         state, topic = self._state, (message.name, message.correlation_key)
         subscriptions = list(state.message_subscriptions.get(topic, {}).values())
         for subscription in subscriptions:
             if subscription.key in state.waits and subscription.process_id in processes:
-                self._correlate(message, subscription)
+                instance_keys += self._correlate(message, subscription)
         for remote in list(state.remote_subscriptions.get(topic, {}).values()):
             if remote.process_id in processes:
                 self._send(message, remote)
         for process_id, start in list(state.message_starts.get(message.name, {}).items()):
             if process_id in processes:
-                self._start_instance(message, start)
+                instance_keys += self._start_instance(message, start)
+        return instance_keys
 
     def _mark_received(self, message: Message, process_id: str) -> None:
         if message.key in self._state.messages:
@@ -88,22 +137,25 @@ class MessageBroker:
             # It was returned after its expiry, and exists only during this command.
             message.received_by += (process_id,)
 
-    def _correlate(self, message: Message, subscription: MessageSubscription) -> None:
+    def _correlate(self, message: Message, subscription: MessageSubscription) -> list[int]:
         process_id = subscription.process_id
         if process_id in message.received_by or not self._catcher.check_room(subscription, message.variables):
-            return
+            return []
         self._mark_received(message, process_id)
+        instance_key = subscription.owner.process_instance.key
         self._catcher.receive(subscription, message.variables)
+        return [instance_key]
 
-    def _start_instance(self, message: Message, start: Element) -> None:
+    def _start_instance(self, message: Message, start: Element) -> list[int]:
         """Start an instance, unless one started by the same correlation key is still running."""
         process = start.process
         is_locked = (process.id, message.correlation_key) in self._state.locked_keys
         if process.id in message.received_by or is_locked:
-            return
+            return []
         self._mark_received(message, process.id)
-        definition = self._state.instances[process.key]
+        definition, instance_key = self._state.instances[process.key], self._state.next_key()
         self._catcher.trigger(definition, start, message.variables, correlation_key=message.correlation_key)
+        return [instance_key]
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 
@@ -143,10 +195,7 @@ class MessageBroker:
 
     def take_delivery(self, delivery: DeliverMessage) -> None:
         """Give a message from another partition to its subscription, or return it."""
-        subscription = self._state.waits.get(delivery.subscription_key)
-        if isinstance(subscription, MessageSubscription) and self._catcher.check_room(subscription, delivery.variables):
-            self._catcher.receive(subscription, delivery.variables)
-        else:
+        if not self.deliver(delivery.subscription_key, delivery.variables):
             self._tokens.send(partition_of_key(delivery.message_key), ReturnMessage(delivery))
 
     # On the partition of the message ----------------------------------------------------------------------------------

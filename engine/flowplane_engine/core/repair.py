@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -15,26 +16,74 @@ from flowplane_engine.core.events import (
     TimerStarted,
 )
 from flowplane_engine.core.instances import Incident, MessageSubscription, PostponedStep, SignalSubscription, Timer
-from flowplane_engine.core.limits import check_room
+from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTES, check_room
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.core.variables import scopes_of
 from flowplane_engine.feel import EvaluationError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Mapping
 
     from flowplane_engine.bpmn.graph import Element, EventType, Process
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.instances import ElementInstance, Subscription
+    from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
 
 
 @dataclass(frozen=True, slots=True)
 class Activation:
-    """An element to enter, and variables for scopes around it: (scope's id, document); "" is the process instance."""
+    """An element to enter.
+
+    Attributes:
+        variables: for scopes around it, as (scope's id, document); "" is the process instance.
+        ancestor_key: the scope instance to enter it in, with new instances of the scopes between. With 0, it is entered
+            in the scopes that are active.
+    """
 
     element_id: str
     variables: Sequence[tuple[str, bytes]] = ()
+    ancestor_key: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """Ends the element instance with a key, or all those of an element, and activates the target once for each.
+
+    Unless the target names an ancestor, it stays within the scopes that it shares with its source.
+    """
+
+    source: int | str
+    target: Activation
+
+
+@dataclass(frozen=True, slots=True)
+class Modification:
+    """What an operator changes in a process instance. A termination is an element instance's key or an element's id."""
+
+    activations: Sequence[Activation] = ()
+    terminations: Sequence[int | str] = ()
+    moves: Sequence[Move] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    """An activation, and its way down from an active scope."""
+
+    activation: Activation
+    ancestor: ElementInstance
+    path: Sequence[Element]
+
+    def find_active_scope(self) -> ElementInstance:
+        """Return the innermost scope on the way that is active already, and that the new token will be in."""
+        scope = self.ancestor
+        for element in () if self.activation.ancestor_key else self.path[:-1]:
+            active = _find_child(scope, element)
+            if active is None:
+                break
+            scope = active
+        return scope
 
 
 class Repair:
@@ -47,71 +96,83 @@ class Repair:
 
     # Modification ---------------------------------------------------------------------------------------------------
 
-    def find_path(self, root: Element, element_id: str) -> list[Element]:
-        """Return the elements from below the process down to the one named.
+    def find_path(self, scope: Element, element_id: str) -> list[Element]:
+        """Return the elements from below a scope down to the one named.
 
         Raises:
-            CommandRejected: there is none, or it cannot be entered from outside.
+            CommandRejected: there is none, or it cannot be entered from there.
         """
-        element = root.process.by_id.get(element_id)
-        path: list[Element] = []
-        while element is not None and element is not root:
-            path.insert(0, element)
-            element = element.scope
-        if not path:
-            raise CommandRejected(
-                RejectionCode.INVALID_ARGUMENT, f"The process {root.process.id!r} has no element {element_id!r}."
+        element = _find_element(scope.process, element_id)
+        path = _list_scopes(element)[::-1]
+        if scope not in path:
+            raise _invalid(f"The element {element_id!r} is not inside {scope.id!r}.")
+        path = path[path.index(scope) :]
+        if any(around.behavior is Behavior.LOOP for around in path):
+            raise _invalid(
+                f"The element {element_id!r} cannot be activated: it is inside a multi-instance activity. "
+                "Name one of its instances as the ancestor, or move a token within it."
             )
-        if any(scope.behavior is Behavior.LOOP for scope in path[:-1]):
-            raise CommandRejected(
-                RejectionCode.INVALID_ARGUMENT,
-                f"The element {element_id!r} cannot be activated: it is inside a multi-instance activity.",
-            )
-        return path
+        return [*path[1:], element]
 
-    def enter_path(self, process_instance: ElementInstance, path: Sequence[Element]) -> ElementInstance:
+    def enter_path(
+        self, scope: ElementInstance, path: Sequence[Element], *, reuses_scopes: bool = True
+    ) -> ElementInstance:
         """Put a token at the end of a path, entering the scopes on the way that are not active."""
-        scope = process_instance
         for element in path[:-1]:
-            active = next((child for child in scope.children if child.element is element), None)
-            scope = active or self._tokens.enter(scope, element)
+            scope = (reuses_scopes and _find_child(scope, element)) or self._tokens.enter(scope, element)
         return self._tokens.enter(scope, path[-1])
 
-    def would_end(
-        self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
-    ) -> bool:
-        """Return whether a modification leaves no token in a process instance."""
-        ending = {instance for end in set(ends) for instance in end.walk()}
-        for activation in activations:
-            scope = process_instance
-            for element in self.find_path(process_instance.element, activation.element_id)[:-1]:
-                scope = next((child for child in scope.children if child.element is element), scope)
-            if scope not in ending:
-                return False
-        return all(instance.child_count or instance in ending for instance in process_instance.walk())
-
-    def modify(
-        self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
-    ) -> None:
-        """Activate elements, then terminate others."""
-        root = process_instance.element
-        paths = [self.find_path(root, activation.element_id) for activation in activations]
-        for activation, path in zip(activations, paths, strict=True):
-            around = {"", root.id, *(element.id for element in path)}
-            for scope_id, variables in activation.variables:
-                check_room(process_instance, variables)
-                if scope_id not in around:
-                    raise CommandRejected(
-                        RejectionCode.INVALID_ARGUMENT,
-                        f"The element {scope_id!r} is not a scope around {activation.element_id!r}.",
-                    )
-        for activation, path in zip(activations, paths, strict=True):
-            entered = self.enter_path(process_instance, path)
-            for scope_id, variables in activation.variables:
-                scope = process_instance if scope_id in ("", root.id) else _scope_around(entered, scope_id)
-                self._tokens.write(scope.key, variables)
+    def modify(self, process_instance: ElementInstance, modification: Modification) -> None:
+        """Activate elements, then terminate others. Raises `CommandRejected`."""
+        entries = [self._plan_entry(process_instance, activation) for activation in modification.activations]
+        ends = [end for name in modification.terminations for end in self._find_active(process_instance, name)]
+        for move in modification.moves:
+            sources = self._find_active(process_instance, move.source)
+            entries += [self._plan_entry(process_instance, move.target, source) for source in sources]
+            ends += sources
+            if len(entries) > MAX_TOKENS_IN_A_SCOPE:
+                raise _invalid(f"A modification can move at most {MAX_TOKENS_IN_A_SCOPE:,} tokens.")
+        if sum(len(document) for entry in entries for _, document in entry.activation.variables) > MAX_WRITTEN_BYTES:
+            raise _invalid("The modification writes too many variables. Move fewer tokens at a time.")
+        if _would_end(process_instance, entries, ends):
+            check_can_end(process_instance)
+        for entry in entries:
+            entered = self.enter_path(entry.ancestor, entry.path, reuses_scopes=not entry.activation.ancestor_key)
+            for scope_id, variables in entry.activation.variables:
+                self._tokens.write(_scope_around(entered, scope_id or process_instance.element.id).key, variables)
         for instance in ends:
             self._end(instance)
+
+    def _find_active(self, process_instance: ElementInstance, name: int | str) -> list[ElementInstance]:
+        """Return the element instance with a key, or all instances of an element."""
+        if isinstance(name, str):
+            element = _find_element(process_instance.element.process, name)
+            found = [it for it in process_instance.walk() if it.element is element]
+            if found := [it for it in found if it.process_instance is process_instance]:
+                return found
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"The element {name!r} is not active in this instance.")
+        instance = find_element_instance(self._state, name)
+        if instance.process_instance is not process_instance:
+            raise _invalid(f"{name} is not an element instance of the process instance {process_instance.key}.")
+        return [instance]
+
+    def _plan_entry(
+        self, process_instance: ElementInstance, activation: Activation, source: ElementInstance | None = None
+    ) -> _Entry:
+        target = _find_element(process_instance.element.process, activation.element_id)
+        scopes, ancestor = _list_scopes(target), process_instance
+        if activation.ancestor_key:
+            (ancestor,) = self._find_active(process_instance, activation.ancestor_key)
+        elif source is not None:
+            ancestor = next((it for it in scopes_of(source) if it is not source and it.element in scopes), ancestor)
+        if ancestor.is_compensating:
+            raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
+        around = {"", target.id, *(scope.id for scope in scopes)}
+        for scope_id, variables in activation.variables:
+            check_room(ancestor, variables)
+            if scope_id not in around:
+                raise _invalid(f"The element {scope_id!r} is not a scope around {target.id!r}.")
+        return _Entry(activation, ancestor, self.find_path(ancestor.element, target.id))
 
     def _end(self, instance: ElementInstance) -> None:
         """Terminate an instance and any enclosing scopes that become empty."""
@@ -193,6 +254,53 @@ class Repair:
             case SignalSubscription():
                 name = wait.name
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, name)
+
+
+def find_element_instance(state: State, key: int) -> ElementInstance:
+    """Return an active element instance. Raises `CommandRejected`."""
+    instance = state.instances.get(key)
+    if instance is None or key in state.processes:
+        reason = f"No active element instance has the key {key}: it may have ended."
+        raise CommandRejected(RejectionCode.NOT_FOUND, reason)
+    return instance
+
+
+def check_can_end(process_instance: ElementInstance) -> None:
+    """Raise `CommandRejected` for a process instance that a call activity waits for."""
+    if (caller := process_instance.parent) is not None:
+        raise CommandRejected(
+            RejectionCode.INVALID_STATE,
+            f"The process instance {process_instance.key} was started by a call activity: "
+            f"to end it, use its parent instance {caller.process_instance.key}.",
+        )
+
+
+def _would_end(process_instance: ElementInstance, entries: Sequence[_Entry], ends: Sequence[ElementInstance]) -> bool:
+    """Return whether a modification leaves no token in a process instance."""
+    ending = {instance for end in set(ends) for instance in end.walk()}
+    if any(entry.find_active_scope() not in ending for entry in entries):
+        return False
+    return all(instance.child_count or instance in ending for instance in process_instance.walk())
+
+
+def _find_element(process: Process, element_id: str) -> Element:
+    element = process.by_id.get(element_id)
+    if element is None or element is process.root:
+        raise _invalid(f"The process {process.id!r} has no element {element_id!r}.")
+    return element
+
+
+def _list_scopes(element: Element) -> list[Element]:
+    """Return the scopes around an element, the innermost first."""
+    return [] if element.scope is None else [element.scope, *_list_scopes(element.scope)]
+
+
+def _find_child(scope: ElementInstance, element: Element) -> ElementInstance | None:
+    return next((child for child in scope.children if child.element is element), None)
+
+
+def _invalid(reason: str) -> CommandRejected:
+    return CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
 
 
 def _check_arrived_flows(join: ElementInstance, target: Element, element_ids: Mapping[str, str]) -> None:

@@ -17,6 +17,7 @@ class Resources:
 
     Attributes:
         by_key: what was deployed. The other tables are made from this one.
+        forms: by their keys as text, which is how the headers of a user task have them.
     """
 
     def __init__(self) -> None:
@@ -24,13 +25,14 @@ class Resources:
         self.decisions: dict[int, Decision] = {}
         self.latest_decisions: dict[str, Decision] = {}
         self.latest_files: dict[str, DecisionFile] = {}
+        self.forms: dict[str, AddForm] = {}
         self.latest_forms: dict[str, AddForm] = {}
 
     def add(self, resource: AddResource) -> None:
         """Add a version, which is the latest one."""
         self.by_key[resource.key] = resource
         if isinstance(resource, AddForm):
-            self.latest_forms[resource.form_id] = resource
+            self.forms[str(resource.key)] = self.latest_forms[resource.form_id] = resource
             return
         file = restore_file(resource.content)
         file.key, file.version = resource.key, resource.version

@@ -10,6 +10,7 @@ import heapq
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
@@ -73,6 +74,7 @@ class State:
 
         # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
         self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
+        self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: dict[tuple[str, str], dict[int, MessageSubscription]] = {}
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
         # By name and correlation key.
@@ -120,6 +122,7 @@ class State:
             e.JobFailed: self._fail_job,
             e.JobRetriesUpdated: self._update_retries,
             e.JobDeadlineUpdated: self._update_deadline,
+            e.JobHeadersChanged: self._change_headers,
             e.TimerStarted: self._start_timer,
             e.TimerRepeated: self._repeat_timer,
             e.MessageSubscribed: self._subscribe_to_message,
@@ -268,6 +271,7 @@ class State:
         match wait:
             case Job():
                 self._hide_job(wait)
+                self.user_tasks.pop(wait.key, None)
             case MessageSubscription():
                 _discard(self.message_subscriptions, (wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
@@ -277,6 +281,8 @@ class State:
         job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
         self._add_wait(job)
         self._offer_job(job)
+        if job.type == NATIVE_USER_TASK_TYPE:
+            self.user_tasks[job.key] = job
 
     def _activate_job(self, event: e.JobActivated) -> None:
         job = self._job(event.key)
@@ -302,6 +308,9 @@ class State:
 
     def _update_deadline(self, event: e.JobDeadlineUpdated) -> None:
         self._set_due(self._job(event.key), event.deadline)
+
+    def _change_headers(self, event: e.JobHeadersChanged) -> None:
+        self._job(event.key).own_headers = event.headers
 
     def _job(self, key: int) -> Job:
         job = self.waits[key]
@@ -434,8 +443,11 @@ class State:
         """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
         for wait in self.waits.values():
             match wait:
-                case Job() if not wait.is_active and not wait.is_blocked and not wait.due:
-                    self._offer_job(wait)
+                case Job():
+                    if not wait.is_active and not wait.is_blocked and not wait.due:
+                        self._offer_job(wait)
+                    if wait.type == NATIVE_USER_TASK_TYPE:
+                        self.user_tasks[wait.key] = wait
                 case MessageSubscription():
                     index = self.message_subscriptions.setdefault((wait.name, wait.correlation_key), {})
                     index[wait.key] = wait

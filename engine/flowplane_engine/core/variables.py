@@ -45,7 +45,7 @@ def split_list(document: bytes) -> list[bytes]:
     return [bytes(item) for item in _split_list(document)]
 
 
-def _scopes(instance: ElementInstance) -> Iterator[ElementInstance]:
+def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     """Yield the instances whose variables this one sees, itself first."""
     yield instance
     while instance.element.scope is not None:
@@ -56,7 +56,7 @@ def _scopes(instance: ElementInstance) -> Iterator[ElementInstance]:
 
 def visible_document(instance: ElementInstance) -> bytes:
     """Return the variables visible to an instance as JSON, without decoding the values."""
-    documents = [scope.variables for scope in _scopes(instance) if scope.variables != NO_VARIABLES]
+    documents = [scope.variables for scope in scopes_of(instance) if scope.variables != NO_VARIABLES]
     if len(documents) < 2:
         return documents[0] if documents else NO_VARIABLES
     return _encode({name: value for document in reversed(documents) for name, value in split(document).items()})
@@ -74,7 +74,7 @@ def visible_size(instance: ElementInstance) -> int:
 
 def distribute(instance: ElementInstance, patch: bytes) -> Iterator[tuple[ElementInstance, bytes]]:
     """Yield which scope gets which variables: the nearest one that has a variable of that name, else the outermost."""
-    for scope in _scopes(instance):
+    for scope in scopes_of(instance):
         if patch == NO_VARIABLES:
             return
         if scope.element.scope is None:
@@ -98,7 +98,7 @@ class VariableReader:
         """Return the values that an instance sees, by name, in a new dictionary."""
         values: dict[str, Any] = {}
         large = []
-        for scope in reversed(list(_scopes(instance))):
+        for scope in reversed(list(scopes_of(instance))):
             document = scope.variables
             if len(document) > LARGE_DOCUMENT:
                 decoded = self._decode_cached(document)

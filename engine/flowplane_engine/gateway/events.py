@@ -11,6 +11,7 @@ from flowplane_engine.gateway.arguments import (
     limit_duration,
     read_variables,
 )
+from flowplane_engine.gateway.own_protocol import MessageCorrelation, Receivers, VariablesFor
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rpc import RpcStatus
 
@@ -38,6 +39,18 @@ class EventCalls:
             request.messageId,
         )
         return gateway.PublishMessageResponse(key=key, tenantId=DEFAULT_TENANT)
+
+    async def correlate_message(self, request: MessageCorrelation) -> Receivers:
+        """Give a message to those on this partition who wait for it, and name those on other partitions."""
+        correlation = await self._partition.submit(
+            self._partition.engine.correlate_message, request.name, request.correlation_key, request.variables
+        )
+        return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)
+
+    async def deliver_message(self, request: VariablesFor) -> Receivers:
+        """Give a message to a subscription, if that still waits."""
+        engine = self._partition.engine
+        return Receivers(await self._partition.submit(engine.deliver_message, request.key, request.variables))
 
     async def broadcast_signal(self, request: gateway.BroadcastSignalRequest) -> gateway.BroadcastSignalResponse:
         """Broadcast a signal."""

@@ -6,10 +6,12 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.gateway.decisions import DecisionCalls
+from flowplane_engine.gateway.definitions import DefinitionCalls
 from flowplane_engine.gateway.deployments import DeploymentCalls
 from flowplane_engine.gateway.events import EventCalls
 from flowplane_engine.gateway.instances import InstanceCalls
 from flowplane_engine.gateway.jobs import JobCalls
+from flowplane_engine.gateway.user_tasks import UserTaskCalls
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
@@ -23,6 +25,8 @@ def partition_handlers(partition: Partition) -> Handlers:
     instances = InstanceCalls(partition)
     jobs = JobCalls(partition)
     events = EventCalls(partition)
+    definitions = DefinitionCalls(partition)
+    tasks = UserTaskCalls(partition)
     return {
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
@@ -43,4 +47,17 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ThrowError": jobs.throw_error,
         "UpdateJobRetries": jobs.update_retries,
         "UpdateJobTimeout": jobs.update_timeout,
+        # Those of `own_protocol`.
+        "GetProcessXml": definitions.get_process_xml,
+        "GetStartForm": definitions.get_start_form,
+        "GetForm": definitions.get_form,
+        "GetUserTask": tasks.get,
+        "GetUserTaskForm": tasks.get_form,
+        "SearchUserTasks": tasks.search,
+        "SearchUserTaskVariables": tasks.search_variables,
+        "ChangeUserTask": tasks.change,
+        "CompleteUserTask": tasks.complete,
+        "ApplyModification": instances.apply,
+        "CorrelateMessage": events.correlate_message,
+        "DeliverMessage": events.deliver_message,
     }

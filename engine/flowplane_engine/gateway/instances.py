@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.core.engine import Activation, CommandRejected
+from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import ElementInstance, Incident
+from flowplane_engine.core.repair import Activation, Modification
 from flowplane_engine.core.variables import select
 from flowplane_engine.gateway.arguments import (
     DEFAULT_TENANT,
@@ -16,6 +17,7 @@ from flowplane_engine.gateway.arguments import (
     read_variables,
     refuse_later_field,
 )
+from flowplane_engine.gateway.own_protocol import Done, InstanceModification
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
@@ -100,29 +102,28 @@ class InstanceCalls:
         refuse_later_field(
             request,
             MOVE_INSTRUCTIONS_FIELD,
-            "This engine does not support moveInstructions. Activate the target and terminate the source in one call.",
+            "This engine takes moveInstructions by REST only. Or activate the target and terminate the source.",
         )
         for termination in request.terminateInstructions:
             refuse_later_field(
                 termination,
                 TERMINATED_ELEMENT_ID_FIELD,
-                "This engine cannot terminate an element by its id. Give its elementInstanceKey.",
+                "This engine terminates an element by its id only by REST. Give its elementInstanceKey.",
             )
         activations = []
         for instruction in request.activateInstructions:
-            if instruction.ancestorElementInstanceKey > 0:
-                raise RpcError(
-                    RpcStatus.UNIMPLEMENTED,
-                    f"The element {instruction.elementId!r} is activated in the active scope around it: this engine "
-                    "cannot choose another one. Leave ancestorElementInstanceKey out.",
-                )
             variables = [(item.scopeId, read_variables(item.variables)) for item in instruction.variableInstructions]
-            activations.append(Activation(instruction.elementId, variables))
+            activations.append(
+                Activation(instruction.elementId, variables, max(instruction.ancestorElementInstanceKey, 0))
+            )
         terminations = [instruction.elementInstanceKey for instruction in request.terminateInstructions]
-        await self._partition.submit(
-            self._partition.engine.modify_instance, request.processInstanceKey, activations, terminations
-        )
+        await self.apply(InstanceModification(request.processInstanceKey, Modification(activations, terminations)))
         return gateway.ModifyProcessInstanceResponse()
+
+    async def apply(self, request: InstanceModification) -> Done:
+        """Modify an instance in any of the ways that REST offers."""
+        await self._partition.submit(self._partition.engine.modify_instance, request.key, request.modification)
+        return Done()
 
     async def migrate(self, request: gateway.MigrateProcessInstanceRequest) -> gateway.MigrateProcessInstanceResponse:
         """Migrate an instance to another version of its process."""

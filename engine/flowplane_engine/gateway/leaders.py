@@ -10,6 +10,7 @@ import msgspec
 
 from flowplane_engine.gateway.handlers import partition_handlers
 from flowplane_engine.gateway.jobs import JobCalls
+from flowplane_engine.gateway.own_protocol import OWN_CALLS
 from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.gateway.statuses import with_statuses
 from flowplane_engine.node.errors import NotLeader
@@ -28,10 +29,10 @@ _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess"})
-_TYPES: Final = {
+_TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
     for method in GATEWAY_SERVICE.methods
-}
+} | OWN_CALLS
 
 
 # Nodes of neighbouring releases exchange these, so new fields come last and have a default.
@@ -98,6 +99,9 @@ class Leaders:
         call = _decode_call(content)
         if not self._node.replicas[call.partition].partition.accepts_commands:
             return _encode(_Outcome(None))
+        if call.method not in _TYPES:
+            message = "The partition's leader runs an earlier release, which lacks this call. Try again soon."
+            return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
         try:
             request = _TYPES[call.method][0].FromString(call.request)
             response = await self._run_here(call.partition, call.method, request)

@@ -29,6 +29,9 @@ _KEY_FIELDS: Final = {
     "ThrowError": "jobKey",
     "UpdateJobRetries": "jobKey",
     "UpdateJobTimeout": "jobKey",
+    **dict.fromkeys(("GetProcessXml", "GetStartForm", "GetForm", "ApplyModification", "DeliverMessage"), "key"),
+    **dict.fromkeys(("GetUserTask", "GetUserTaskForm", "SearchUserTaskVariables"), "key"),
+    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask"), "key"),
 }
 
 
@@ -52,6 +55,8 @@ class Router:
             "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
             "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
+            "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, len(self._node.replicas)),
+            "SearchUserTasks": lambda request: request.partition,
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
         return {name: partial(self._route, name, choose) for name, choose in choices.items()}

@@ -31,7 +31,7 @@ def with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any
         try:
             return await handler(request)
         except NODE_ERRORS as error:
-            raise _to_rpc_error(error) from None
+            raise to_rpc_error(error) from None
 
     return handle
 
@@ -47,12 +47,13 @@ def with_statuses_in_stream(
                 async for response in responses:
                     yield response
         except NODE_ERRORS as error:
-            raise _to_rpc_error(error) from None
+            raise to_rpc_error(error) from None
 
     return handle
 
 
-def _to_rpc_error(error: Exception) -> RpcError:
+def to_rpc_error(error: Exception) -> RpcError:
+    """Return the status and message for one of `NODE_ERRORS`."""
     match error:
         case CommandRejected():
             return RpcError(REJECTION_STATUSES[error.code], error.message)

@@ -12,10 +12,11 @@ import stat
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import chdir, suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl
 
 from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,14 +25,6 @@ if TYPE_CHECKING:
 
 _MAX_HEAD_BYTES: Final = 8192
 _READ_SECONDS: Final = 10.0
-
-
-class HttpResponse(NamedTuple):
-    """An HTTP response."""
-
-    status: HTTPStatus
-    body: bytes
-    content_type: str = "application/json"
 
 
 def json_response(content: object, status: HTTPStatus = HTTPStatus.OK) -> HttpResponse:

@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeAlias, TypeVar
 
 from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance, ReceiptFailed
 from flowplane_engine.core.events import Event
 from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.core.state import State
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
 from flowplane_engine.node.failures import describe_failure
@@ -36,7 +37,18 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
 # Commands that make the data grow. They are refused during a shortage; all others help to free space.
-GROWING_COMMANDS = frozenset({"deploy", "create_instance", "publish_message", "broadcast_signal", "modify_instance"})
+GROWING_COMMANDS = frozenset(
+    {
+        "deploy",
+        "create_instance",
+        "publish_message",
+        "correlate_message",
+        "broadcast_signal",
+        "modify_instance",
+        "evaluate_conditions",
+        "activate_ad_hoc_elements",
+    }
+)
 
 
 class Clock(Protocol):
@@ -169,6 +181,24 @@ class Partition:
         self._open_bytes += size
         self.request_commit()
         return result
+
+    @asynccontextmanager
+    async def reading(self) -> AsyncIterator[State]:
+        """Lend the state. The block's result or rejection leaves only once what it has read is on disk.
+
+        Raises:
+            Unavailable: this node does not lead.
+        """
+        self.check_leading()
+        engine = self.engine
+        try:
+            yield engine.state
+        except CommandRejected:
+            await self.wait_for_disk()
+            raise
+        if self.engine is not engine:
+            raise Unavailable("The node has read its log again meanwhile. Try again.")
+        await self.wait_for_disk()
 
     async def wait_for_end(self, instance_key: int) -> FinishedInstance:
         """Wait until a process instance has ended, and that is on disk. Limit the time with `asyncio.timeout`.

@@ -18,6 +18,7 @@ from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.single import SingleNode
 from flowplane_engine.node.status import NodeStatus
 from flowplane_engine.node.versions import DataVersions
+from flowplane_engine.rest import RestService
 from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     backups = BackupRoutes(node, writer, versions, settings)
     archiver = Archiver(node, writer, settings.archive_interval_seconds)
     management = ManagementServer({**NodeStatus(node, versions, archiver).routes, **backups.routes, **node.routes})
-    server = RpcServer(methods(node_handlers(node), node, _make_token_check(settings)))
+    handlers, authorize = node_handlers(node), _make_token_check(settings)
+    server = RpcServer(methods(handlers, node, authorize), RestService(handlers, node, authorize).route)
     certificate = _read_certificate(settings)
     await management.start(settings.management)
     if not settings.shares_port:

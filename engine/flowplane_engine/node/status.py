@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
+from flowplane_engine.node.management import NOT_READY, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
+from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from flowplane_engine.backup.archiving import Archiver

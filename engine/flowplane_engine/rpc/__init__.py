@@ -1,4 +1,7 @@
-"""A gRPC server on asyncio: unary calls and server streaming over HTTP/2, with or without TLS."""
+"""A gRPC server on asyncio: unary calls and server streaming over HTTP/2, with or without TLS.
+
+Other HTTP requests on the same port, over HTTP/1.1 or HTTP/2, go to one service (`rpc.http`).
+"""
 
 from flowplane_engine.rpc.certificate import CertificateError, CertificateFiles
 from flowplane_engine.rpc.limits import Limits

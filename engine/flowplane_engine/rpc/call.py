@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from flowplane_engine.rpc.headers import RequestHead
+from flowplane_engine.rpc.http import HttpError, Responder
 from flowplane_engine.rpc.method import Method
 
 
@@ -21,7 +22,9 @@ class Call:
         "head",
         "method",
         "received_bytes",
+        "refusal",
         "reserved_bytes",
+        "responder",
         "send_window",
         "sent",
         "stream_id",
@@ -32,8 +35,10 @@ class Call:
     def __init__(self, stream_id: int, head: RequestHead, method: Method | None, send_window: int) -> None:
         self.stream_id = stream_id
         self.head = head
-        # None for a request that is not a gRPC call.
         self.method = method
+        # A request that is not a gRPC call has one of these instead.
+        self.responder: Responder | None = None
+        self.refusal: HttpError | None = None
         self.task: asyncio.Task[None] | None = None
         self.deadline: asyncio.TimerHandle | None = None
         self.has_ended = False

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
+from http import HTTPStatus
 from typing import Final
 
 from flowplane_engine.rpc import frames
@@ -12,6 +13,7 @@ from flowplane_engine.rpc.call import Call
 from flowplane_engine.rpc.dispatch import dispatch_call, explain_error
 from flowplane_engine.rpc.frames import ConnectionFault, ErrorCode, StreamFault
 from flowplane_engine.rpc.headers import HeaderReader, MalformedHeadersError
+from flowplane_engine.rpc.http import HttpError, HttpHead, HttpService, check_body_length, reserve_body
 from flowplane_engine.rpc.limits import ByteBudget, Limits
 from flowplane_engine.rpc.messages import check_length
 from flowplane_engine.rpc.method import Method
@@ -28,6 +30,7 @@ class Calls:
     def __init__(
         self,
         methods: Mapping[str, Method],
+        service: HttpService,
         limits: Limits,
         sender: Sender,
         budget: ByteBudget,
@@ -38,6 +41,7 @@ class Calls:
         self.is_closed = False
         self._loop = asyncio.get_running_loop()
         self._methods = methods
+        self._service = service
         self._limits = limits
         self._sender = sender
         self._budget = budget
@@ -77,11 +81,12 @@ class Calls:
             self._remember_end(stream_id, ends_request)
             self._sender.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
             return
-        is_call = head.http_status == 200
-        method = self._methods.get(head.path) if is_call else None
+        method = self._methods.get(head.path) if head.http is None else None
         call = self._open[stream_id] = Call(stream_id, head, method, self._sender.initial_window)
         call.has_request = ends_request
-        if is_call:
+        if head.http is not None:
+            self._admit_http(call, head.http)
+        else:
             try:
                 self._admit(call, timeout_seconds)
             except Exception as error:  # noqa: BLE001 - the client always gets a response
@@ -102,7 +107,7 @@ class Calls:
         length = call.head.content_length
         if length is not None and (call.received_bytes > length or (ends_request and call.received_bytes < length)):
             raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR)
-        if call.method is not None:
+        if call.method is not None or self._keeps_http_data(call, len(data)):
             call.add_data(data)
         else:
             padding_bytes += len(data)
@@ -181,8 +186,8 @@ class Calls:
         """Send a call's status, unless it has ended already."""
         if call.has_ended:
             return
-        if call.is_truncated:
-            # The client would report the truncated message instead of reading a status.
+        if call.is_truncated or call.head.http is not None:
+            # The client would report the truncated message instead of reading a status, or knows no gRPC status.
             self._sender.write(frames.encode_reset(call.stream_id, ErrorCode.CANCEL))
         else:
             self._sender.send_status(call, status, message)
@@ -247,6 +252,26 @@ class Calls:
             call.method.authorize(call.head.authorization)
         if timeout_seconds is not None:
             call.deadline = self._loop.call_later(timeout_seconds, self._expire, call)
+
+    def _admit_http(self, call: Call, head: HttpHead) -> None:
+        """Find the responder of a request that is not a gRPC call. A refusal is sent when the request has ended."""
+        try:
+            if call.head.refusal is not None:
+                raise HttpError(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, call.head.refusal[1])
+            call.responder = self._service(head)
+        except HttpError as error:
+            call.refusal = error
+
+    def _keeps_http_data(self, call: Call, size: int) -> bool:
+        """Reserve buffer space for part of a body, unless its request is refused."""
+        if call.refusal is None:
+            try:
+                check_body_length(call.received_bytes, self._limits.message_bytes)
+                reserve_body(self._budget, size)
+                call.reserved_bytes += size
+            except HttpError as error:
+                call.refusal = error
+        return call.refusal is None
 
     def _expire(self, call: Call) -> None:
         self._end(call, RpcStatus.DEADLINE_EXCEEDED, "The call took longer than its client allowed.")

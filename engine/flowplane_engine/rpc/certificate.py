@@ -62,7 +62,7 @@ class CertificateFiles:
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         context.options |= ssl.OP_NO_RENEGOTIATION
         context.set_ciphers(_CIPHERS)
-        context.set_alpn_protocols(["h2"])
+        context.set_alpn_protocols(["h2", "http/1.1"])
         try:
             # A key with a passphrase would otherwise ask for it on the terminal.
             context.load_cert_chain(self._certificate, self._key, password="")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import re
 from collections.abc import Callable, Mapping
 from typing import Final, cast
 
@@ -12,6 +11,7 @@ from flowplane_engine.rpc import frames
 from flowplane_engine.rpc.calls import Calls
 from flowplane_engine.rpc.frames import ConnectionFault, ErrorCode, FrameReader, StreamFault, encode_frame
 from flowplane_engine.rpc.headers import DECODED_LISTS
+from flowplane_engine.rpc.http import HttpService
 from flowplane_engine.rpc.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.rpc.method import Method
 from flowplane_engine.rpc.sender import Sender
@@ -28,11 +28,7 @@ _CONTROL_FRAMES_AT_ONCE: Final = 100
 # Per data frame, clients update two windows, and some also send a PING and acknowledge the server's.
 _CONTROL_FRAMES_PER_RESPONSE: Final = 4
 
-_HTTP_1_REQUEST: Final = re.compile(rb"[A-Z]+ \S+ HTTP/1\.[01]\r\n")
-_HTTP_1_RESPONSE: Final = (
-    b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\nconnection: close\r\n\r\n"
-    b"This address speaks gRPC, which needs HTTP/2.\n"
-)
+_HTTP_1_STARTS: Final = (b"GET ", b"HEAD ", b"POST ", b"PUT ", b"PATCH ", b"DELETE ", b"OPTIONS ")
 _KEEPALIVE_PING: Final = encode_frame(frames.PING, 0, 0, b"present?")
 # Its acknowledgement shows that the client has received the preceding GOAWAY.
 _GOAWAY_PING: Final = b"goodbye!"
@@ -41,21 +37,25 @@ _CLOSE_TIMEOUT_SECONDS: Final = 1.0
 
 
 class Connection(asyncio.Protocol):
-    """Speaks HTTP/2 with one client."""
+    """Speaks HTTP/2 with one client. `on_http1` takes over if the first bytes are of HTTP/1.1."""
 
     def __init__(
         self,
         methods: Mapping[str, Method],
+        service: HttpService,
         limits: Limits,
         server_budget: ByteBudget,
+        *,
         on_lost: Callable[[Connection], None],
+        on_http1: Callable[[Connection, asyncio.Transport, bytes], None],
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._limits = limits
         self._on_lost = on_lost
+        self._on_http1 = on_http1
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
         self._sender = Sender(self._loop, budget, limits.buffered_bytes_per_connection)
-        self._calls = Calls(methods, limits, self._sender, budget, self._on_idle)
+        self._calls = Calls(methods, service, limits, self._sender, budget, self._on_idle)
         self._frames = FrameReader()
         self._transport: asyncio.Transport | None = None
         self._is_lost = False
@@ -218,13 +218,15 @@ class Connection(asyncio.Protocol):
         assert self._preface is not None
         self._preface += data
         if not self._preface.startswith(frames.CLIENT_PREFACE):
-            if frames.CLIENT_PREFACE.startswith(self._preface):
+            if any(start.startswith(self._preface) for start in (frames.CLIENT_PREFACE, *_HTTP_1_STARTS)):
                 return b""
-            if self._transport is not None and _HTTP_1_REQUEST.match(self._preface):
-                self._transport.write(_HTTP_1_RESPONSE)
-                self._close()
-                return b""
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The client does not speak HTTP/2.")
+            if not self._preface.startswith(_HTTP_1_STARTS):
+                raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The client does not speak HTTP.")
+            assert self._transport is not None
+            assert self._watch_timer is not None
+            self._watch_timer.cancel()
+            self._on_http1(self, self._transport, self._preface)
+            return b""
         rest = self._preface[len(frames.CLIENT_PREFACE) :]
         self._preface = None
         self._sender.write(

@@ -15,7 +15,6 @@ from flowplane_engine.rpc.status import RpcError, RpcStatus
 
 LOG = logging.getLogger(__name__)
 
-_HTTP_RESPONSE: Final = b"This address speaks gRPC: a call is a POST with the content type application/grpc.\n"
 _LOGGED_PLACES: Final = 5
 
 
@@ -56,10 +55,18 @@ async def _send_responses(call: Call, sender: Sender, responses: Any) -> None:
 
 
 async def _respond_http(call: Call, sender: Sender) -> None:
-    """Explain to a browser or another plain HTTP client what this address is for."""
-    sender.send_headers(call, encode_http_response(call.head.http_status, len(_HTTP_RESPONSE)))
-    if call.head.wants_body:
-        await sender.send_data(call, _HTTP_RESPONSE)
+    head = call.head.http
+    assert head is not None
+    if call.refusal is not None:
+        response = call.refusal.describe(head.target)
+    else:
+        assert call.responder is not None
+        response = await call.responder(bytes(call.body))
+    if call.has_ended:
+        return
+    sender.send_headers(call, encode_http_response(response))
+    if response.body and head.method != "HEAD":
+        await sender.send_data(call, response.body)
     sender.end_data(call)
 
 

@@ -10,6 +10,7 @@ from urllib.parse import quote
 from hpack.hpack import encode_integer
 
 from flowplane_engine.rpc.field_decoder import FIELD_OVERHEAD, FieldDecoder
+from flowplane_engine.rpc.http import HttpHead, HttpResponse
 from flowplane_engine.rpc.status import RpcStatus
 
 # A header list this many times over the limit is not even decoded, which closes the connection.
@@ -57,9 +58,8 @@ class RequestHead:
     authorization: str = ""
     encoding: str = "identity"
     content_length: int | None = None
-    # 200 for a gRPC call, or the HTTP status for any other request.
-    http_status: int = 200
-    wants_body: bool = True
+    # Set for a request that is not a gRPC call.
+    http: HttpHead | None = None
     refusal: tuple[RpcStatus, str] | None = None
 
 
@@ -134,7 +134,7 @@ def _remember(known: dict[_Key, _Value], key: _Key, value: _Value) -> None:
 
 def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHead:
     found = _collect_fields(fields)
-    method = found.get(b":method")
+    method = found.get(b":method", b"")
     path = found.get(b":path", b"")
     if method == b"CONNECT":
         if b":scheme" in found or b":path" in found or b":authority" not in found:
@@ -147,6 +147,7 @@ def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHe
     if content_length is not None and not (content_length.isdigit() and len(content_length) < 20):
         raise MalformedHeadersError("The content length is not a number.")
 
+    is_call = method == b"POST" and _CONTENT_TYPE.fullmatch(found.get(b"content-type", b""))
     refusal = None
     if sum(len(name) + len(value) + FIELD_OVERHEAD for name, value in fields) > limit_bytes:
         refusal = (
@@ -158,12 +159,7 @@ def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHe
         authorization=found.get(b"authorization", b"").decode("latin-1"),
         encoding=found.get(b"grpc-encoding", b"identity").decode("latin-1"),
         content_length=None if content_length is None else int(content_length),
-        http_status=405
-        if method != b"POST"
-        else 200
-        if _CONTENT_TYPE.fullmatch(found.get(b"content-type", b""))
-        else 415,
-        wants_body=method != b"HEAD",
+        http=None if is_call else HttpHead.read(method, path, found),
         refusal=refusal,
     )
 
@@ -216,11 +212,6 @@ def encode_status(status: RpcStatus, message: str) -> bytes:
     return trailers + ACCEPTED_ENCODINGS if status is RpcStatus.UNIMPLEMENTED else trailers
 
 
-def encode_http_response(status: int, content_length: int) -> bytes:
+def encode_http_response(response: HttpResponse) -> bytes:
     """Write the headers of a response to a request that is not a gRPC call."""
-    return encode_fields(
-        (":status", str(status)),
-        ("allow", "POST"),
-        ("content-type", "text/plain; charset=utf-8"),
-        ("content-length", str(content_length)),
-    )
+    return encode_fields((":status", str(response.status.value)), *response.list_headers())

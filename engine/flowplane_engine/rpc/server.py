@@ -10,6 +10,8 @@ from typing import Final
 
 from flowplane_engine.rpc.certificate import CertificateFiles
 from flowplane_engine.rpc.connection import Connection
+from flowplane_engine.rpc.http import HttpService, serve_nothing
+from flowplane_engine.rpc.http1 import Http1Connection
 from flowplane_engine.rpc.limits import ByteBudget, Limits
 from flowplane_engine.rpc.method import Method
 
@@ -23,18 +25,25 @@ _CLOSE_TIMEOUT_SECONDS: Final = 2.0
 
 
 class RpcServer:
-    """Serves methods by their paths, such as `/gateway_protocol.Gateway/Topology`."""
+    """Serves methods by their paths, such as `/gateway_protocol.Gateway/Topology`, and a service for other requests."""
 
-    def __init__(self, methods: Mapping[str, Method], *, limits: Limits = Limits()) -> None:  # noqa: B008 - immutable
+    def __init__(
+        self,
+        methods: Mapping[str, Method],
+        service: HttpService = serve_nothing,
+        *,
+        limits: Limits = Limits(),  # noqa: B008 - immutable
+    ) -> None:
         self.port = 0
         self._methods = methods
+        self._service = service
         self._limits = limits
         self._budget = ByteBudget(limits.buffered_bytes)
         self._certificate: CertificateFiles | None = None
         self._listener: socket.socket | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._openings: set[asyncio.Task[None]] = set()
-        self._connections: set[Connection] = set()
+        self._connections: set[Connection | Http1Connection] = set()
         self._is_empty = asyncio.Event()
         self._is_empty.set()
         self._is_full = False
@@ -106,7 +115,9 @@ class RpcServer:
                 self._is_full = True
                 continue
             self._is_full = False
-            connection = Connection(self._methods, self._limits, self._budget, self._forget)
+            connection = Connection(
+                self._methods, self._service, self._limits, self._budget, on_lost=self._forget, on_http1=self._switch
+            )
             self._connections.add(connection)
             self._is_empty.clear()
             opening = loop.create_task(self._open(client, connection))
@@ -132,7 +143,16 @@ class RpcServer:
             if not is_open:
                 self._forget(connection)
 
-    def _forget(self, connection: Connection) -> None:
+    def _switch(self, replaced: Connection, transport: asyncio.Transport, received: bytes) -> None:
+        """Continue with HTTP/1.1."""
+        connection = Http1Connection(self._service, self._limits, self._budget, self._forget)
+        self._connections.discard(replaced)
+        self._connections.add(connection)
+        transport.set_protocol(connection)
+        connection.connection_made(transport)
+        connection.data_received(received)
+
+    def _forget(self, connection: Connection | Http1Connection) -> None:
         self._connections.discard(connection)
         if not self._connections:
             self._is_empty.set()

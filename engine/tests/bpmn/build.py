@@ -164,9 +164,10 @@ def service_task(element_id, job_type=None, retries=None, kind="serviceTask", **
     return element(kind, element_id, extensions=job + options.pop("extensions", ""), **options)
 
 
-def user_task(element_id, native=False, assignment=None, schedule=None, form=None, **options):
+def user_task(element_id, native=False, assignment=None, schedule=None, form=None, priority=None, **options):
     """Return a user task; `assignment`, `schedule` and `form` hold the attributes of its extensions."""
     details = {"assignmentDefinition": assignment, "taskSchedule": schedule, "formDefinition": form}
+    details["priorityDefinition"] = priority and {"priority": priority}
     extensions = tag("zeebe:userTask") if native else ""
     extensions += "".join(tag(f"zeebe:{kind}", **values) for kind, values in details.items() if values)
     return element("userTask", element_id, extensions=extensions, **options)

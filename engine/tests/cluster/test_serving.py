@@ -9,8 +9,20 @@ import grpc
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import catch, end, message, process, receive_task, script_task, service_task, signal, start
+from tests.bpmn.build import (
+    catch,
+    end,
+    message,
+    process,
+    receive_task,
+    script_task,
+    service_task,
+    signal,
+    start,
+    user_task,
+)
 from tests.cluster.nodes import Cluster
+from tests.rest.client import Rest
 
 
 @pytest.fixture(scope="module")
@@ -175,3 +187,25 @@ def test_a_log_server_accepts_no_connection_without_the_clusters_certificate(clu
         pytest.raises(ssl.SSLError, match="CERTIFICATE_REQUIRED"),
     ):
         connection.recv(1000)
+
+
+def test_rest_finds_changes_and_completes_the_user_tasks_of_all_partitions(cluster):
+    deploy(cluster, "approvals", user_task("approve", native=True, priority="=number(substring(order, 7))"))
+    orders = create_everywhere(cluster, "approvals")
+    mine = {"processInstanceKey": {"$in": list(orders.values())}}
+    with Rest(cluster.nodes[0].port, retries=True) as first, Rest(cluster.nodes[1].port, retries=True) as second:
+        query = {"filter": mine, "sort": [{"field": "priority", "order": "DESC"}]}
+        page = first.post("user-tasks/search", **query, page={"limit": 4})
+        rest = second.post("user-tasks/search", **query, page={"after": page["page"]["endCursor"]})
+        tasks = page["items"] + rest["items"]
+        assert [task["priority"] for task in tasks] == sorted(orders, reverse=True)
+
+        for task in tasks:
+            first.post(f"user-tasks/{task['userTaskKey']}/assignment", assignee="ada")
+            assert second.get(f"user-tasks/{task['userTaskKey']}")["assignee"] == "ada"
+        assert second.post("user-tasks/search", filter={**mine, "assignee": "ada"})["page"]["totalItems"] == len(tasks)
+
+        for task in tasks:
+            # A retry after an unclear outcome finds the task completed.
+            assert second.send("POST", f"user-tasks/{task['userTaskKey']}/completion").status_code in (204, 404)
+        assert first.post("user-tasks/search", filter=mine)["items"] == []

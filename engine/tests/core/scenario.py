@@ -141,6 +141,7 @@ def indexes(state):
     """Return the indexes of a state in comparable form."""
     return {
         "ready": {kind: sorted(jobs) for kind, jobs in state.ready_jobs.items()},
+        "user tasks": sorted(state.user_tasks),
         "messages": {name: sorted(entries) for name, entries in state.message_subscriptions.items()},
         "signals": {name: sorted(entries) for name, entries in state.signal_subscriptions.items()},
         "kept": {name: sorted(entries) for name, entries in state.buffered_messages.items()},

@@ -1,5 +1,6 @@
 """Compensation: what has completed is undone, the last activity first."""
 
+from flowplane_engine.core.repair import Modification
 from tests.bpmn.build import (
     boundary,
     compensation,
@@ -127,5 +128,5 @@ def test_skipping_one_handler_does_not_run_another_twice():
     hotel = scenario.all_jobs()[0].owner.key
     scenario.complete("hotel")
     scenario.complete("flight")
-    scenario.do(scenario.engine.modify_instance, key, [], [hotel])
+    scenario.do(scenario.engine.modify_instance, key, Modification(terminations=[hotel]))
     assert scenario.jobs() == ["undo-flight"]

@@ -4,8 +4,9 @@ import os
 from random import Random
 
 import pytest
-from flowplane_engine.core.engine import Activation, CommandRejected
+from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import Incident, Job, MessageSubscription, SignalSubscription
+from flowplane_engine.core.repair import Activation, Modification
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
 
@@ -116,7 +117,9 @@ def disturb(scenario, random, wait):
 def modify(scenario, wait, activations):
     """Take a token away, and perhaps put it back; that is refused within loops and called processes."""
     try:
-        scenario.do(scenario.engine.modify_instance, scenario.root(wait.owner).key, activations, [wait.owner.key])
+        scenario.do(
+            scenario.engine.modify_instance, scenario.root(wait.owner).key, Modification(activations, [wait.owner.key])
+        )
     except CommandRejected:
         return False
     return True
@@ -154,7 +157,11 @@ def expect_no_change(scenario, random, wait):
             (engine.resolve_incident, wait.owner.key),
             (engine.create_instance, "unknown"),
             (engine.deploy, [("good.bpmn", CALLED + b" "), ("bad.bpmn", b"<definitions/>")]),
-            (engine.modify_instance, scenario.root(wait.owner).key, [Activation("unknown")], [wait.owner.key]),
+            (
+                engine.modify_instance,
+                scenario.root(wait.owner).key,
+                Modification([Activation("unknown")], [wait.owner.key]),
+            ),
             (engine.migrate_instance, scenario.root(wait.owner).key, engine.state.latest["called"].key, {}),
             (engine.update_job_retries, wait.key, 0),
         ]

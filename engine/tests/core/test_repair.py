@@ -1,7 +1,8 @@
 """Cancelling, modifying and migrating instances."""
 
 import pytest
-from flowplane_engine.core.engine import Activation, CommandRejected, RejectionCode
+from flowplane_engine.core.engine import CommandRejected, RejectionCode
+from flowplane_engine.core.repair import Activation, Modification, Move
 from tests.bpmn.build import (
     boundary,
     call,
@@ -48,7 +49,7 @@ def test_a_token_moves_into_a_subprocess_which_begins_without_its_start_event():
     scenario = Scenario(MODEL)
     key = scenario.start({"x": 1})
     activation = Activation("c", [("", b'{"y":2}'), ("scope", b'{"z":3}')])
-    scenario.do(scenario.engine.modify_instance, key, [activation], [key_of(scenario, "a")])
+    scenario.do(scenario.engine.modify_instance, key, Modification([activation], [key_of(scenario, "a")]))
     assert scenario.active() == ["c", "scope"]
     assert scenario.variables(key) == {"x": 1, "y": 2}
     assert scenario.complete("c") == {"x": 1, "y": 2, "z": 3, "own": 1}
@@ -58,7 +59,7 @@ def test_a_token_moves_into_a_subprocess_which_begins_without_its_start_event():
 def test_a_scope_that_is_entered_waits_for_its_events():
     scenario = Scenario(MODEL)
     key = scenario.start({"x": 1})
-    scenario.do(scenario.engine.modify_instance, key, [Activation("c")], [key_of(scenario, "a")])
+    scenario.do(scenario.engine.modify_instance, key, Modification([Activation("c")], [key_of(scenario, "a")]))
     scenario.wait(60)
     assert scenario.jobs() == ["d"]
 
@@ -67,7 +68,7 @@ def test_ending_the_last_element_ends_the_instance():
     scenario = Scenario(MODEL)
     key = scenario.start({"x": 1})
     scenario.complete("a")
-    scenario.do(scenario.engine.modify_instance, key, [], [key_of(scenario, "b")])
+    scenario.do(scenario.engine.modify_instance, key, Modification([], [key_of(scenario, "b")]))
     assert scenario.results == {key: None}
 
 
@@ -89,8 +90,90 @@ def test_an_invalid_activation_rejects_the_whole_modification(activation):
     key = scenario.start()
     before = scenario.engine.snapshot()
     with pytest.raises(CommandRejected) as rejected:
-        scenario.do(scenario.engine.modify_instance, key, [Activation("a"), activation], [key_of(scenario, "a")])
+        scenario.do(
+            scenario.engine.modify_instance, key, Modification([Activation("a"), activation], [key_of(scenario, "a")])
+        )
     assert rejected.value.code is RejectionCode.INVALID_ARGUMENT
+    assert scenario.engine.snapshot() == before
+
+
+EACH = subprocess(
+    "each", start("s2"), service_task("pack"), service_task("send"), end("e3"), loop=loop("=[1, 2]", "it")
+)
+
+
+def modify(scenario, key, **changes):
+    scenario.do(scenario.engine.modify_instance, key, Modification(**changes))
+
+
+def test_a_move_by_element_id_keeps_each_token_in_its_own_scope():
+    scenario = Scenario(process(start(), EACH, end()))
+    key = scenario.start()
+
+    modify(scenario, key, moves=[Move("pack", Activation("send", [("send", b'{"moved":true}')]))])
+
+    assert scenario.jobs() == ["send", "send"]
+    assert [(it["it"], it["moved"]) for it in (scenario.complete("send"), scenario.complete("send"))] == [
+        (1, True),
+        (2, True),
+    ]
+    assert scenario.results[key] is not None
+
+
+def test_a_move_by_key_moves_one_token_and_may_leave_its_scopes():
+    scenario = Scenario(process(start(), SCOPE, service_task("after"), end()))
+    key = scenario.start({"x": 1})
+
+    modify(scenario, key, moves=[Move(key_of(scenario, "b"), Activation("after"))])
+
+    assert scenario.active() == ["after"]
+
+
+def test_an_ancestor_chooses_among_the_instances_of_a_scope():
+    scenario = Scenario(process(start(), EACH, end()))
+    key = scenario.start()
+    second = scenario.all_jobs()[1].owner.parent
+
+    modify(scenario, key, activations=[Activation("send", ancestor_key=second.key)])
+
+    assert scenario.complete("send")["it"] == 2
+
+
+def test_an_outer_ancestor_gets_a_second_instance_of_the_scope():
+    scenario = Scenario(process(start(), SCOPE, end()))
+    key = scenario.start({"x": 1})
+
+    modify(scenario, key, activations=[Activation("c", ancestor_key=key)])
+
+    assert scenario.active() == ["b", "c", "scope", "scope"]
+
+
+def test_terminating_by_id_ends_every_instance_of_the_element():
+    scenario = Scenario(process(start(), parallel("fork"), EACH, end(), ["fork", service_task("other"), "end"]))
+
+    modify(scenario, scenario.start(), terminations=["pack"])
+
+    assert scenario.active() == ["other"]
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (lambda _: {"terminations": ["c"]}, "'c' is not active"),
+        (lambda _: {"moves": [Move("unknown", Activation("c"))]}, "no element 'unknown'"),
+        (lambda _: {"moves": [Move("b", Activation("send"))]}, "inside a multi-instance"),
+        (lambda task: {"activations": [Activation("c", ancestor_key=task)]}, "'c' is not inside 'b'"),
+        (lambda _: {"activations": [Activation("c", ancestor_key=7)]}, "No active element instance has the key 7"),
+    ],
+)
+def test_an_impossible_move_changes_nothing(change, reason):
+    scenario = Scenario(process(start(), SCOPE, EACH, end()))
+    key = scenario.start({"x": 1})
+    before = scenario.engine.snapshot()
+
+    with pytest.raises(CommandRejected, match=reason):
+        modify(scenario, key, **change(key_of(scenario, "b")))
+
     assert scenario.engine.snapshot() == before
 
 
@@ -234,7 +317,7 @@ def test_a_called_instance_can_be_repaired_but_not_ended():
     scenario.do(scenario.engine.migrate_instance, called, deployed.model.key, {})
     for change in (([], [job.owner.key]), ([Activation("ship")], [called])):
         with pytest.raises(CommandRejected, match=f"parent instance {key}"):
-            scenario.do(scenario.engine.modify_instance, called, *change)
-    scenario.do(scenario.engine.modify_instance, called, [Activation("ship")], [job.owner.key])
+            scenario.do(scenario.engine.modify_instance, called, Modification(*change))
+    scenario.do(scenario.engine.modify_instance, called, Modification([Activation("ship")], [job.owner.key]))
     scenario.complete("ship")
     assert scenario.results == {key: {}}

@@ -13,6 +13,7 @@ from flowplane_engine.gateway import methods, partition_handlers
 from flowplane_engine.node.layout import Layout
 from flowplane_engine.node.node import Member
 from flowplane_engine.node.partition import Partition
+from flowplane_engine.rest import RestService
 from flowplane_engine.rpc import RpcServer
 from grpc_health.v1 import health_pb2_grpc
 from pyzeebe.proto import gateway_pb2 as pb
@@ -44,7 +45,8 @@ class Harness:
     def __enter__(self):
         self._thread.start()
         self.run(self._start())
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{self._server.port}")
+        self.port = self._server.port
+        self.channel = grpc.insecure_channel(f"127.0.0.1:{self.port}")
         self.gateway = gateway_pb2_grpc.GatewayStub(self.channel)
         self.health = health_pb2_grpc.HealthStub(self.channel)
         return self
@@ -65,7 +67,8 @@ class Harness:
         self._can_write = asyncio.Event()
         self._can_write.set()
         self.partition = Partition(self.clock, self.capacity)
-        self._server = RpcServer(methods(partition_handlers(self.partition), self, self._authorize))
+        served = partition_handlers(self.partition), self, self._authorize
+        self._server = RpcServer(methods(*served), RestService(*served).route)
         await self._server.start("127.0.0.1", 0)
         self._lead()
         await asyncio.sleep(0)

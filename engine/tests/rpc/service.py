@@ -2,10 +2,12 @@
 
 import asyncio
 import threading
+from http import HTTPStatus
 
 import grpc
 import uvloop
 from flowplane_engine.rpc import Limits, Method, RpcError, RpcServer, RpcStatus
+from flowplane_engine.rpc.http import HttpResponse, serve_nothing
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
 
 DEFAULTS = Limits()
@@ -17,6 +19,7 @@ class Service:
 
     Its methods: `Echo` answers with what it got, `Wait` answers when released, `Count` streams this many
     numbers, `Flood` streams blocks of 100 kB without end, `Refuse` and `Break` fail.
+    By plain HTTP, `/echo` and `/wait` do the same.
     """
 
     def __init__(self, limits=DEFAULTS, certificate=None, authorize=None):
@@ -53,7 +56,7 @@ class Service:
 
     async def _start(self):
         self._gate = asyncio.Event()
-        self.server = RpcServer(self.methods, limits=self._limits)
+        self.server = RpcServer(self.methods, self._route, limits=self._limits)
         await self.server.start("127.0.0.1", 0, self._certificate)
         self.port = self.server.port
 
@@ -95,6 +98,14 @@ class Service:
         with self._changed:
             setattr(self, name, getattr(self, name) + 1)
             self._changed.notify_all()
+
+    def _route(self, head):
+        handler = {"/echo": self._echo, "/wait": self._wait}.get(head.target)
+
+        async def respond(body):
+            return HttpResponse(HTTPStatus.OK, await handler(body), "application/octet-stream")
+
+        return respond if handler else serve_nothing(head)
 
     async def _echo(self, request):
         return request

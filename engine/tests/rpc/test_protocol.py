@@ -133,24 +133,24 @@ def test_the_same_header_block_can_mean_another_method_later(service):
 
 def test_a_browser_learns_what_the_address_is_for(service):
     with socket.create_connection(("127.0.0.1", service.port), timeout=20) as browser:
-        browser.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        browser.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         response = b""
         while piece := browser.recv(1000):
             response += piece
 
-    assert response.startswith(b"HTTP/1.1 400 ")
+    assert response.startswith(b"HTTP/1.1 404 ")
     assert b"gRPC" in response
 
 
-@pytest.mark.parametrize(("method", "content_type", "expected"), [("GET", None, "405"), ("POST", "text/html", "415")])
-def test_non_grpc_requests_over_http_2_get_an_http_response(service, method, content_type, expected):
+@pytest.mark.parametrize(("method", "content_type"), [("GET", None), ("POST", "text/html")])
+def test_non_grpc_requests_over_http_2_get_an_http_response(service, method, content_type):
     with Wire(service.port) as wire:
         fields = [(":method", method), (":scheme", "http"), (":path", "/"), (":authority", "localhost")]
         fields += [("content-type", content_type)] if content_type else []
         wire.send(encode_frame(frames.HEADERS, END, 1, wire.encoder.encode(fields)))
         response = wire.read_response(1)
 
-        assert response[":status"] == expected
+        assert response[":status"] == "404"
         assert b"gRPC" in response["data"]
 
 

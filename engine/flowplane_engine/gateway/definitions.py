@@ -1,0 +1,64 @@
+"""Calls that read deployed processes and forms. Only REST has them."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.gateway.own_protocol import Found
+
+if TYPE_CHECKING:
+    from flowplane_engine.bpmn.graph import Process
+    from flowplane_engine.core.requests import AddForm
+    from flowplane_engine.core.state import State
+    from flowplane_engine.gateway.own_protocol import Lookup
+    from flowplane_engine.node.partition import Partition
+
+
+class DefinitionCalls:
+    """The calls that read what is deployed."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def get_process_xml(self, request: Lookup) -> Found:
+        """Return the file of a process version, as it was deployed."""
+        async with self._partition.reading() as state:
+            return Found(_find_process(state, request.key).xml)
+
+    async def get_start_form(self, request: Lookup) -> Found:
+        """Return the latest version of the form that a process's start event links."""
+        async with self._partition.reading() as state:
+            return describe_form(state.resources.latest_forms.get(_find_process(state, request.key).start_form_id))
+
+    async def get_form(self, request: Lookup) -> Found:
+        """Return a version of a form."""
+        async with self._partition.reading() as state:
+            form = state.resources.forms.get(str(request.key))
+            if form is None:
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No form with the key {request.key} is deployed.")
+            return describe_form(form)
+
+
+def _find_process(state: State, key: int) -> Process:
+    if key not in state.processes:
+        raise CommandRejected(RejectionCode.NOT_FOUND, f"No process with the key {key} is deployed.")
+    return state.processes[key]
+
+
+def describe_form(form: AddForm | None) -> Found:
+    """Describe a form. Its file may have been saved with a byte order mark, or as UTF-16."""
+    if form is None:
+        return Found(b"")
+    description = {
+        "formKey": str(form.key),
+        "formId": form.form_id,
+        "version": form.version,
+        "tenantId": DEFAULT_TENANT,
+        "schema": form.content.decode(json.detect_encoding(form.content), "replace"),
+    }
+    return Found(msgspec.json.encode(description))

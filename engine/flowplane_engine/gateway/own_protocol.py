@@ -1,0 +1,118 @@
+"""The messages of calls that the gRPC protocol lacks. REST makes these calls, and nodes forward them like the others.
+
+Nodes of neighbouring releases exchange them, so a new field has a default.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, Self
+
+import msgspec
+
+from flowplane_engine.core.repair import Modification
+from flowplane_engine.gateway.search import Search
+
+
+class OwnMessage(msgspec.Struct):
+    """Has the two methods by which protocol buffers are forwarded."""
+
+    def SerializeToString(self) -> bytes:  # noqa: N802
+        """Return the message as bytes."""
+        return msgspec.msgpack.encode(self)
+
+    @classmethod
+    def FromString(cls, content: bytes) -> Self:  # noqa: N802
+        """Return the message that these bytes hold."""
+        return msgspec.msgpack.decode(content, type=cls)
+
+
+class Done(OwnMessage):
+    """The response of a command without a result."""
+
+
+class Lookup(OwnMessage):
+    """Asks for what has this key."""
+
+    key: int
+
+
+class Found(OwnMessage):
+    """What a lookup has found, ready for the client. It is empty for a task or process without a form."""
+
+    content: bytes
+
+
+class PartitionSearch(OwnMessage):
+    """Searches the user tasks of a partition."""
+
+    partition: int
+    search: Search
+
+
+class VariableSearch(OwnMessage):
+    """Searches the variables that a user task sees."""
+
+    key: int
+    search: Search
+
+
+class Matches(OwnMessage):
+    """How many rows match a search, and those that may be on its page."""
+
+    total: int
+    rows: list[dict[str, Any]]
+
+
+class UserTaskChange(OwnMessage):
+    """New attributes of a user task; "" removes one."""
+
+    key: int
+    changes: dict[str, str]
+    only_if_unassigned: bool = False
+
+
+class VariablesFor(OwnMessage):
+    """Variables for a user task or a message subscription, which they complete."""
+
+    key: int
+    variables: bytes
+
+
+class InstanceModification(OwnMessage):
+    """Modifies the process instance with this key."""
+
+    key: int
+    modification: Modification
+
+
+class MessageCorrelation(OwnMessage):
+    """A message that is not kept for later subscribers."""
+
+    name: str
+    correlation_key: str
+    variables: bytes
+
+
+class Receivers(OwnMessage):
+    """The instances that took a message, and for each further process its subscriptions on other partitions."""
+
+    instance_keys: list[int]
+    message_key: int = 0
+    remote_subscriptions: list[list[int]] = []
+
+
+# Each call's request and response.
+OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
+    "GetProcessXml": (Lookup, Found),
+    "GetStartForm": (Lookup, Found),
+    "GetForm": (Lookup, Found),
+    "GetUserTask": (Lookup, Found),
+    "GetUserTaskForm": (Lookup, Found),
+    "SearchUserTasks": (PartitionSearch, Matches),
+    "SearchUserTaskVariables": (VariableSearch, Matches),
+    "ChangeUserTask": (UserTaskChange, Done),
+    "CompleteUserTask": (VariablesFor, Done),
+    "ApplyModification": (InstanceModification, Done),
+    "CorrelateMessage": (MessageCorrelation, Receivers),
+    "DeliverMessage": (VariablesFor, Receivers),
+}

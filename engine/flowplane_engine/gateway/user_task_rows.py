@@ -1,0 +1,137 @@
+"""User tasks and their variables as REST describes them, and the filters and columns of their searches."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.core.user_tasks import decode_headers
+from flowplane_engine.core.variables import scopes_of, split
+from flowplane_engine.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.gateway.filters import NUMBER, TEXT, TIME, Field, any_text_of, variables_field
+from flowplane_engine.gateway.search import Columns
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.instances import ElementInstance, Job
+    from flowplane_engine.core.requests import AddForm
+    from flowplane_engine.core.resources import Resources
+    from flowplane_engine.gateway.filters import Row
+
+TASK_FILTERS: Final[dict[str, Field]] = {
+    **dict.fromkeys(("state", "assignee", "name", "elementId", "processDefinitionId", "tenantId"), TEXT),
+    **dict.fromkeys(("userTaskKey", "processDefinitionKey", "processInstanceKey", "elementInstanceKey"), TEXT),
+    **dict.fromkeys(("businessId", "tags"), TEXT),
+    **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate"), TIME),
+    **dict.fromkeys(("processInstanceVariables", "localVariables"), variables_field),
+    "priority": NUMBER,
+    "candidateGroup": any_text_of("candidateGroups"),
+    "candidateUser": any_text_of("candidateUsers"),
+}
+TASK_COLUMNS: Final = Columns(
+    {
+        **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate", "name", "businessId"), str),
+        "priority": int,
+        "userTaskKey": str,
+    },
+    unique="userTaskKey",
+)
+VARIABLE_FILTERS: Final[dict[str, Field]] = {"name": TEXT}
+VARIABLE_COLUMNS: Final = Columns(
+    dict.fromkeys(("name", "value", "scopeKey", "variableKey", "processInstanceKey", "tenantId"), str), unique="name"
+)
+
+
+class UserTaskRow(Mapping[str, Any]):
+    """A user task. A search looks at many, so each value is worked out only when it is asked for."""
+
+    def __init__(self, job: Job, resources: Resources) -> None:
+        self.job = job
+        self._resources = resources
+
+    @cached_property
+    def headers(self) -> dict[str, str]:
+        """The job's headers."""
+        return decode_headers(self.job.headers)
+
+    @property
+    def form(self) -> AddForm | None:
+        """The version that was the latest when the task began. A form that was deployed later is found too."""
+        definition = self.job.owner.element.job
+        key = read_attribute(self.headers, "formKey") or ""
+        return self._resources.forms.get(key) or self._resources.latest_forms.get(
+            definition.form_id if definition else ""
+        )
+
+    def __getitem__(self, name: str) -> Any:
+        return (_MEMBERS.get(name) or _FOR_FILTERS[name])(self)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(_MEMBERS)
+
+    def __len__(self) -> int:
+        return len(_MEMBERS)
+
+
+def _attribute(name: str) -> Callable[[UserTaskRow], Any]:
+    return lambda row: read_attribute(row.headers, name)
+
+
+def _find_root(instance: ElementInstance) -> ElementInstance:
+    while instance.parent is not None:
+        instance = instance.parent
+    return instance
+
+
+def _as_texts(document: bytes) -> dict[str, str]:
+    """Return each variable as compact JSON, however its client has spaced it."""
+    return {name: msgspec.json.format(value, indent=-1).decode() for name, value in split(document).items()}
+
+
+_MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
+    "userTaskKey": lambda row: str(row.job.key),
+    "name": lambda row: (definition.name or None) if (definition := row.job.owner.element.job) else None,
+    "state": lambda _: "CREATED",
+    **{name: _attribute(name) for name in ("assignee", "candidateGroups", "candidateUsers", "priority")},
+    **{name: _attribute(name) for name in ("creationDate", "dueDate", "followUpDate")},
+    "completionDate": lambda _: None,
+    "formKey": lambda row: str(form.key) if (form := row.form) else None,
+    "externalFormReference": _attribute("externalReference"),
+    "customHeaders": lambda row: {
+        name: text for name, text in row.headers.items() if not name.startswith(HEADER_PREFIX)
+    },
+    "elementId": lambda row: row.job.owner.element.id,
+    "elementInstanceKey": lambda row: str(row.job.owner.key),
+    "processName": lambda row: row.job.process.name or None,
+    "processDefinitionId": lambda row: row.job.process.id,
+    "processDefinitionVersion": lambda row: row.job.process.version,
+    "processDefinitionKey": lambda row: str(row.job.process.key),
+    "processInstanceKey": lambda row: str(row.job.process_instance.key),
+    "rootProcessInstanceKey": lambda row: str(_find_root(row.job.owner).key),
+    "tenantId": lambda _: DEFAULT_TENANT,
+    "businessId": lambda _: None,
+    "tags": lambda _: (),
+}
+_FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
+    "processInstanceVariables": lambda row: _as_texts(row.job.process_instance.variables),
+    "localVariables": lambda row: _as_texts(row.job.owner.variables),
+}
+
+
+def list_variables(task: Job) -> list[Row]:
+    """Return the variables that a task sees. They have no keys of their own, so each gets that of its scope."""
+    shared = {
+        "isTruncated": False,
+        "tenantId": DEFAULT_TENANT,
+        "processInstanceKey": str(task.process_instance.key),
+        "rootProcessInstanceKey": str(_find_root(task.owner).key),
+    }
+    rows: dict[str, Row] = {}
+    for scope in scopes_of(task.owner):
+        keys = dict.fromkeys(("scopeKey", "variableKey"), str(scope.key))
+        for name, value in _as_texts(scope.variables).items():
+            rows.setdefault(name, {"name": name, "value": value, **keys, **shared})
+    return list(rows.values())

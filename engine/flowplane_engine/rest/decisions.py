@@ -1,0 +1,76 @@
+"""Evaluates decisions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.rest.bodies import BodyWithVariables, Int64
+
+if TYPE_CHECKING:
+    from flowplane_engine.rest.request import RestRequest, RestRoutes
+
+# An evaluation is not stored, so it has no key.
+_NO_KEY: Final = "0"
+
+
+class _DecisionBody(BodyWithVariables):
+    decision_definition_id: str = ""
+    decision_definition_key: Int64 = 0
+
+
+async def _evaluate(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_DecisionBody)
+    evaluation = gateway.EvaluateDecisionRequest(
+        decisionId=body.decision_definition_id, decisionKey=body.decision_definition_key, variables=body.text
+    )
+    result: gateway.EvaluateDecisionResponse = await request.call("EvaluateDecision", evaluation)
+    return {
+        **_describe_decision(result),
+        "decisionRequirementsId": result.decisionRequirementsId,
+        "decisionRequirementsKey": str(result.decisionRequirementsKey),
+        "failedDecisionDefinitionId": result.failedDecisionId or None,
+        "failureMessage": result.failureMessage or None,
+        "decisionEvaluationKey": _NO_KEY,
+        "decisionInstanceKey": _NO_KEY,
+        "evaluatedDecisions": [
+            _describe_step(step, number) for number, step in enumerate(result.evaluatedDecisions, 1)
+        ],
+    }
+
+
+def _describe_decision(decision: gateway.EvaluateDecisionResponse | gateway.EvaluatedDecision) -> dict[str, Any]:
+    return {
+        "decisionDefinitionId": decision.decisionId,
+        "decisionDefinitionKey": str(decision.decisionKey),
+        "decisionDefinitionName": decision.decisionName,
+        "decisionDefinitionVersion": decision.decisionVersion,
+        "output": decision.decisionOutput,
+        "tenantId": DEFAULT_TENANT,
+    }
+
+
+def _describe_step(step: gateway.EvaluatedDecision, number: int) -> dict[str, Any]:
+    return {
+        **_describe_decision(step),
+        "decisionDefinitionType": step.decisionType,
+        "decisionEvaluationInstanceKey": f"{_NO_KEY}-{number}",
+        "evaluatedInputs": [
+            {"inputId": it.inputId, "inputName": it.inputName, "inputValue": it.inputValue}
+            for it in step.evaluatedInputs
+        ],
+        "matchedRules": list(map(_describe_rule, step.matchedRules)),
+    }
+
+
+def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
+    identity = {"ruleId": rule.ruleId, "ruleIndex": rule.ruleIndex}
+    outputs = [
+        {"outputId": it.outputId, "outputName": it.outputName, "outputValue": it.outputValue, **identity}
+        for it in rule.evaluatedOutputs
+    ]
+    return {**identity, "evaluatedOutputs": outputs}
+
+
+ROUTES: Final[RestRoutes] = {"POST /decision-definitions/evaluation": _evaluate}

@@ -1,0 +1,131 @@
+"""Deploys files, and reads deployed processes and forms."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+from multipart import MultipartError, MultipartSegment, PushMultipartParser, parse_options_header
+
+from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.methods import MISSING_FEATURES
+from flowplane_engine.gateway.own_protocol import Found, Lookup
+from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.rpc.http import HttpResponse
+
+if TYPE_CHECKING:
+    from flowplane_engine.rest.request import RestHandler, RestRequest, RestRoutes
+
+_MAX_PARTS: Final = 1000
+_HOW_TO_SEND: Final = "Send each file as multipart/form-data named resources, as `curl -F resources=@order.bpmn` does."
+_NO_MODELS: Final = dict.fromkeys(
+    ("processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource")
+)
+
+
+async def _deploy(request: RestRequest) -> dict[str, Any]:
+    deployment = gateway.DeployResourceRequest()
+    for part, content in _read_parts(request.content_type, request.content):
+        if part.name == "tenantId":
+            deployment.tenantId = content.decode(errors="replace")
+        elif part.name in ("resources", "resources[]"):
+            deployment.resources.add(name=part.filename or "resource", content=bytes(content))
+        else:
+            raise invalid_argument(f"The part {part.name!r} is unknown. {_HOW_TO_SEND}")
+    response: gateway.DeployResourceResponse = await request.call("DeployResource", deployment)
+    return {
+        "deploymentKey": str(response.key),
+        "tenantId": DEFAULT_TENANT,
+        "deployments": [_NO_MODELS | _describe(item) for item in response.deployments],
+    }
+
+
+def _read_parts(content_type: str, content: bytes) -> list[tuple[MultipartSegment, bytearray]]:
+    media_type, options = parse_options_header(content_type)  # type: ignore[no-untyped-call]
+    if media_type != "multipart/form-data" or "boundary" not in options:
+        raise invalid_argument(_HOW_TO_SEND)
+    parts: list[tuple[MultipartSegment, bytearray]] = []
+    try:
+        with PushMultipartParser(options["boundary"], max_segment_count=_MAX_PARTS) as parser:
+            for item in parser.parse(content):
+                if isinstance(item, MultipartSegment):
+                    parts.append((item, bytearray()))
+                elif item:
+                    parts[-1][1].extend(item)
+    except MultipartError as error:
+        raise invalid_argument(
+            f"The body is not valid multipart/form-data of up to {_MAX_PARTS} parts: {error}"
+        ) from None
+    return parts
+
+
+def _describe(item: gateway.Deployment) -> dict[str, Any]:
+    if item.HasField("process"):
+        kind, members = (
+            "processDefinition",
+            {
+                "processDefinitionId": item.process.bpmnProcessId,
+                "processDefinitionVersion": item.process.version,
+                "processDefinitionKey": str(item.process.processDefinitionKey),
+                "resourceName": item.process.resourceName,
+            },
+        )
+    elif item.HasField("decision"):
+        kind, members = (
+            "decisionDefinition",
+            {
+                "decisionDefinitionId": item.decision.dmnDecisionId,
+                "name": item.decision.dmnDecisionName,
+                "version": item.decision.version,
+                "decisionDefinitionKey": str(item.decision.decisionKey),
+                "decisionRequirementsId": item.decision.dmnDecisionRequirementsId,
+                "decisionRequirementsKey": str(item.decision.decisionRequirementsKey),
+            },
+        )
+    elif item.HasField("form"):
+        kind, members = (
+            "form",
+            {
+                "formId": item.form.formId,
+                "version": item.form.version,
+                "formKey": str(item.form.formKey),
+                "resourceName": item.form.resourceName,
+            },
+        )
+    else:
+        file = item.decisionRequirements
+        kind, members = (
+            "decisionRequirements",
+            {
+                "decisionRequirementsId": file.dmnDecisionRequirementsId,
+                "decisionRequirementsName": file.dmnDecisionRequirementsName,
+                "version": file.version,
+                "decisionRequirementsKey": str(file.decisionRequirementsKey),
+                "resourceName": file.resourceName,
+            },
+        )
+    return {kind: {**members, "tenantId": DEFAULT_TENANT}}
+
+
+def look_up(name: str, content_type: str = "application/json") -> RestHandler:
+    """Return a handler that responds with what a call finds by the path's key."""
+
+    async def handle(request: RestRequest) -> HttpResponse | None:
+        found: Found = await request.call(name, Lookup(request.key))
+        return HttpResponse(HTTPStatus.OK, found.content, content_type) if found.content else None
+
+    return handle
+
+
+async def _refuse_deletion(_: RestRequest) -> None:
+    raise RpcError(RpcStatus.UNIMPLEMENTED, MISSING_FEATURES["DeleteResource"])
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /deployments": _deploy,
+    "POST /resources/{key}/deletion": _refuse_deletion,
+    "GET /process-definitions/{key}/xml": look_up("GetProcessXml", "text/xml"),
+    "GET /process-definitions/{key}/form": look_up("GetStartForm"),
+    "GET /forms/{key}": look_up("GetForm"),
+}

@@ -1,0 +1,96 @@
+"""Starts and cancels process instances, sets their variables, and resolves their incidents."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
+from flowplane_engine.rpc import RpcError, RpcStatus
+
+if TYPE_CHECKING:
+    from flowplane_engine.rest.request import RestRequest, RestRoutes
+
+
+class _StartInstruction(Part):
+    element_id: str
+
+
+class _CreationBody(BodyWithVariables):
+    process_definition_id: str = ""
+    process_definition_key: Int64 = 0
+    process_definition_version: Int32 = -1
+    start_instructions: list[_StartInstruction] = []
+    runtime_instructions: list[msgspec.Raw] = []
+    await_completion: bool = False
+    fetch_variables: list[str] = []
+    request_timeout: Int64 = 0
+    # As by gRPC, these are not kept.
+    tags: list[str] = []
+    business_id: str = ""
+
+
+class _VariablesBody(BodyWithVariables):
+    local: bool = False
+
+
+async def _create(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_CreationBody)
+    if body.runtime_instructions:
+        reason = "This engine cannot end an instance after a chosen element. Leave runtimeInstructions out."
+        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
+    if not body.process_definition_id and body.process_definition_key < 1:
+        raise invalid_argument("Name the process, by processDefinitionId or processDefinitionKey.")
+    creation = gateway.CreateProcessInstanceRequest(
+        bpmnProcessId=body.process_definition_id,
+        processDefinitionKey=max(body.process_definition_key, 0),
+        version=body.process_definition_version,
+        variables=body.text,
+        startInstructions=[
+            gateway.ProcessInstanceCreationStartInstruction(elementId=it.element_id) for it in body.start_instructions
+        ],
+    )
+    if body.await_completion:
+        waiting = gateway.CreateProcessInstanceWithResultRequest(
+            request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
+        )
+        response = await request.call("CreateProcessInstanceWithResult", waiting)
+    else:
+        response = await request.call("CreateProcessInstance", creation)
+    return {
+        "processInstanceKey": str(response.processInstanceKey),
+        "processDefinitionId": response.bpmnProcessId,
+        "processDefinitionVersion": response.version,
+        "processDefinitionKey": str(response.processDefinitionKey),
+        "variables": msgspec.Raw(response.variables) if body.await_completion else EMPTY,
+        "tenantId": DEFAULT_TENANT,
+        "tags": [],
+        "businessId": None,
+    }
+
+
+async def _cancel(request: RestRequest) -> None:
+    request.read(Body)
+    await request.call("CancelProcessInstance", gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
+
+
+async def _set_variables(request: RestRequest) -> None:
+    body = request.read(_VariablesBody)
+    change = gateway.SetVariablesRequest(elementInstanceKey=request.key, variables=body.text, local=body.local)
+    await request.call("SetVariables", change)
+
+
+async def _resolve_incident(request: RestRequest) -> None:
+    request.read(Body)
+    await request.call("ResolveIncident", gateway.ResolveIncidentRequest(incidentKey=request.key))
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /process-instances": _create,
+    "POST /process-instances/{key}/cancellation": _cancel,
+    "PUT /element-instances/{key}/variables": _set_variables,
+    "POST /incidents/{key}/resolution": _resolve_incident,
+}

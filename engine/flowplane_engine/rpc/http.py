@@ -1,0 +1,94 @@
+"""HTTP requests that are not gRPC calls, as their service sees them over HTTP/1.1 and HTTP/2 alike."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.rpc.limits import ByteBudget
+
+
+@dataclass(frozen=True, slots=True)
+class HttpHead:
+    """The request line and the headers that matter. `target` is the path with its query."""
+
+    method: str
+    target: str
+    authorization: str = ""
+    content_type: str = ""
+    origin: str = ""
+
+    @classmethod
+    def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
+        """Return the head of a request whose header names are in lower case."""
+        values = (fields.get(name, b"") for name in (b"authorization", b"content-type", b"origin"))
+        return cls(*(text.decode("latin-1") for text in (method, target, *values)))
+
+
+class HttpResponse(NamedTuple):
+    """An HTTP response."""
+
+    status: HTTPStatus
+    body: bytes = b""
+    content_type: str = "application/json"
+    headers: tuple[tuple[str, str], ...] = ()
+
+    def list_headers(self) -> list[tuple[str, str]]:
+        """Return all headers, including those that describe the body."""
+        if self.status is HTTPStatus.NO_CONTENT:
+            return list(self.headers)
+        return [("content-type", self.content_type), ("content-length", str(len(self.body))), *self.headers]
+
+
+class HttpError(Exception):
+    """A request is refused or has failed. `title` is a word that programs can match."""
+
+    def __init__(
+        self, status: HTTPStatus, detail: str, *, title: str = "", headers: tuple[tuple[str, str], ...] = ()
+    ) -> None:
+        super().__init__(detail)
+        self.status = status
+        self.title = title or status.phrase
+        self.headers = headers
+
+    def describe(self, target: str) -> HttpResponse:
+        """Return the response, as problem details (RFC 9457)."""
+        problem = {
+            "type": "about:blank",
+            "title": self.title,
+            "status": self.status.value,
+            "detail": str(self),
+            "instance": target.partition("?")[0],
+        }
+        return HttpResponse(self.status, json.dumps(problem).encode(), "application/problem+json", self.headers)
+
+
+# Gets a request's body, and raises nothing. Its task is cancelled when the client leaves.
+Responder: TypeAlias = Callable[[bytes], Awaitable[HttpResponse]]
+# Accepts a request before its body is read, or raises `HttpError`.
+HttpService: TypeAlias = Callable[[HttpHead], Responder]
+
+
+def serve_nothing(_: HttpHead) -> Responder:
+    """Refuse every request, for a server that has only gRPC methods."""
+    raise HttpError(HTTPStatus.NOT_FOUND, "This address speaks gRPC.")
+
+
+def check_body_length(length: int, limit_bytes: int) -> None:
+    """Raise `HttpError` for a body that is too long."""
+    if length > limit_bytes:
+        detail = f"The request is too long. The limit is {limit_bytes} bytes."
+        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+
+
+def reserve_body(budget: ByteBudget, size: int) -> None:
+    """Count a part of a body against the server's memory, or raise `HttpError`."""
+    if not budget.reserve(size):
+        detail = "The server has no room for another long request now. Try again later."
+        raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="RESOURCE_EXHAUSTED")

@@ -1,0 +1,181 @@
+"""The official Python client of the REST interface, with TLS and tokens. It rejects a response that lacks a member."""
+
+import asyncio
+import json
+
+import camunda_orchestration_sdk as sdk
+import pytest
+from camunda_orchestration_sdk import errors, models
+from flowplane_engine import __version__
+from tests.bpmn.build import boundary, catch, end, error, message, process, service_task, signal, start, user_task
+from tests.dmn.build import DISCOUNT
+
+
+@pytest.fixture
+def configuration(access, tmp_path):
+    return {
+        "CAMUNDA_REST_ADDRESS": f"https://{access['ZEEBE_ADDRESS']}",
+        "CAMUNDA_CLIENT_ID": access["ZEEBE_CLIENT_ID"],
+        "CAMUNDA_CLIENT_SECRET": access["ZEEBE_CLIENT_SECRET"],
+        "CAMUNDA_OAUTH_URL": access["ZEEBE_AUTHORIZATION_SERVER_URL"],
+        "CAMUNDA_TOKEN_AUDIENCE": access["ZEEBE_TOKEN_AUDIENCE"],
+        "CAMUNDA_MTLS_CA_PATH": access["SSL_CERT_FILE"],
+        "CAMUNDA_TOKEN_CACHE_DIR": str(tmp_path),
+    }
+
+
+@pytest.fixture
+def client(configuration):
+    with sdk.CamundaClient(configuration=configuration) as client:
+        yield client
+
+
+@pytest.fixture
+def deploy(client, tmp_path):
+    def deploy(name, *path, **files):
+        files[f"{name}.bpmn"] = process(start(), *path, process_id=name)
+        for file_name, content in files.items():
+            (tmp_path / file_name).write_bytes(content)
+        return client.deploy_resources_from_files([tmp_path / file_name for file_name in files])
+
+    return deploy
+
+
+def creation(name, **members):
+    return models.ProcessCreationById.from_dict({"processDefinitionId": name, **members})
+
+
+def take_job(client, job_type):
+    poll = models.JobActivationRequest(type_=job_type, timeout=60_000, max_jobs_to_activate=5, request_timeout=20_000)
+    (job,) = client.activate_jobs(data=poll).jobs
+    return job
+
+
+def test_the_topology_and_a_missing_token(client, configuration):
+    topology = client.get_topology()
+    assert (topology.gateway_version, topology.brokers[0].partitions[0].role) == (__version__, "leader")
+
+    anonymous = sdk.CamundaClient(configuration=configuration | {"CAMUNDA_AUTH_STRATEGY": "NONE"})
+    with anonymous, pytest.raises(errors.UnauthorizedError):
+        anonymous.get_topology()
+
+
+def test_its_worker_completes_an_instance_that_a_caller_waits_for(deploy, configuration):
+    deploy("sdk-worked", service_task("double", "sdk-double"), end())
+
+    async def double(job):
+        return {"result": job.variables["number"] * 2}
+
+    async def work():
+        async with sdk.CamundaAsyncClient(configuration=configuration) as client:
+            client.create_job_worker(sdk.WorkerConfig(job_type="sdk-double", job_timeout_milliseconds=60_000), double)
+            waiting = {"awaitCompletion": True, "requestTimeout": 60_000, "fetchVariables": ["result"]}
+            return await client.create_process_instance(
+                data=creation("sdk-worked", variables={"number": 21}, **waiting)
+            )
+
+    assert asyncio.run(work()).variables.to_dict() == {"result": 42}
+
+
+def test_a_job_fails_is_changed_and_throws_an_error(client, deploy):
+    handler = [boundary("declined", "pay", error("DECLINED")), service_task("tell", "sdk-tell")]
+    deploy("sdk-jobs", service_task("pay", "sdk-pay", headers={"way": "card"}), end(), handler)
+    key = client.create_process_instance(data=creation("sdk-jobs")).process_instance_key
+    job = take_job(client, "sdk-pay")
+    assert (job.process_instance_key, job.custom_headers.to_dict()) == (key, {"way": "card"})
+
+    client.fail_job(job.job_key, data=models.JobFailRequest(retries=1, error_message="Busy."))
+    assert take_job(client, "sdk-pay").retries == 1
+    client.update_job(job.job_key, data=models.JobUpdateRequest(models.JobChangeset(retries=7, timeout=1)))
+    assert take_job(client, "sdk-pay").retries == 7
+    client.create_element_instance_variables(key, data=models.SetVariableRequest.from_dict({"variables": {"set": 1}}))
+    client.throw_job_error(job.job_key, data=models.JobErrorRequest(error_code="DECLINED"))
+
+    told = take_job(client, "sdk-tell")
+    assert told.variables.to_dict() == {"set": 1}
+    client.cancel_process_instance(key, data=models.CancelProcessInstanceRequest())
+    with pytest.raises(errors.NotFoundError):
+        client.complete_job(told.job_key)
+
+
+def test_an_incident_is_resolved_after_a_caller_has_timed_out(client, deploy):
+    deploy("sdk-stuck", service_task("task", "=kind"), end())
+    with pytest.raises(errors.GatewayTimeoutError) as timeout:
+        client.create_process_instance(data=creation("sdk-stuck", awaitCompletion=True, requestTimeout=1))
+    instance, incident = (word for word in timeout.value.parsed.detail.split() if word.isdigit() and len(word) > 9)
+
+    variables = models.SetVariableRequest.from_dict({"variables": {"kind": "sdk-freed"}})
+    client.create_element_instance_variables(instance, data=variables)
+    client.resolve_incident(incident)
+
+    assert take_job(client, "sdk-freed").process_instance_key == instance
+
+
+def test_messages_and_signals(client, deploy):
+    waits = [catch(name, message(f"sdk-{name}", "=order")) for name in ("published", "correlated")]
+    deploy("sdk-events", *waits, catch("go", signal("sdk-go")), service_task("task", "sdk-events"))
+    publication = models.MessagePublicationRequest("sdk-published", "a", time_to_live=60_000, message_id="once")
+    client.publish_message(data=publication)
+    with pytest.raises(errors.ApiError, match="published already"):
+        client.publish_message(data=publication)
+    key = client.create_process_instance(data=creation("sdk-events", variables={"order": "a"})).process_instance_key
+
+    assert (
+        client.correlate_message(data=models.MessageCorrelationRequest("sdk-correlated", "a")).process_instance_key
+        == key
+    )
+    client.broadcast_signal(data=models.SignalBroadcastRequest("sdk-go"))
+
+    assert take_job(client, "sdk-events").process_instance_key == key
+
+
+def test_an_instance_is_migrated_and_its_token_moved(client, deploy):
+    deploy("sdk-repaired", service_task("old", "sdk-old"))
+    key = client.create_process_instance(data=creation("sdk-repaired")).process_instance_key
+    (target,) = deploy("sdk-repaired", service_task("new", "sdk-old"), service_task("next", "sdk-next")).processes
+    plan = {
+        "targetProcessDefinitionKey": target.process_definition_key,
+        "mappingInstructions": [{"sourceElementId": "old", "targetElementId": "new"}],
+    }
+    move = {
+        "sourceElementInstruction": {"sourceType": "byId", "sourceElementId": "new"},
+        "targetElementId": "next",
+        "variableInstructions": [{"variables": {"moved": True}}],
+    }
+
+    client.migrate_process_instance(key, data=models.ProcessInstanceMigrationInstruction.from_dict(plan))
+    modification = models.ProcessInstanceModificationInstruction.from_dict({"moveInstructions": [move]})
+    client.modify_process_instance(key, data=modification)
+
+    job = take_job(client, "sdk-next")
+    assert (job.process_definition_version, job.variables.to_dict()) == (2, {"moved": True})
+
+
+def test_a_decision_is_deployed_and_evaluated(client, deploy):
+    (decision,) = deploy("sdk-deciding", end(), **{"discount.dmn": DISCOUNT}).decisions
+
+    request = {"decisionDefinitionKey": decision.decision_definition_key, "variables": {"total": 100}}
+    result = client.evaluate_decision(data=models.DecisionEvaluationByKey.from_dict(request))
+
+    assert (result.output, result.failure_message) == ("10", None)
+    assert result.evaluated_decisions[0].matched_rules[0].rule_id == "rule-2"
+
+
+def test_a_task_list_finds_claims_shows_and_completes_a_task(client, deploy):
+    task = user_task("ask", native=True, assignment={"candidateGroups": "sdk-sales"}, form={"formId": "sdk-form"})
+    deploy("sdk-asking", task, service_task("task", "sdk-answered"), **{"ask.form": b'{"id": "sdk-form"}'})
+    client.create_process_instance(data=creation("sdk-asking", variables={"total": 12}))
+
+    query = {"filter": {"candidateGroup": "sdk-sales", "assignee": {"$exists": False}}}
+    (found,) = client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(query)).items
+    key = found.user_task_key
+    client.assign_user_task(key, data=models.UserTaskAssignmentRequest(assignee="ada", allow_override=False))
+    client.update_user_task(key, data=models.UserTaskUpdateRequest(models.Changeset(due_date=found.creation_date)))
+    changed = client.get_user_task(key)
+    assert (changed.assignee, changed.due_date) == ("ada", found.creation_date)
+    assert json.loads(client.get_user_task_form(key).schema) == {"id": "sdk-form"}
+    assert [(it.name, it.value) for it in client.search_user_task_variables(key).items] == [("total", "12")]
+    client.unassign_user_task(key)
+    client.complete_user_task(key, data=models.UserTaskCompletionRequest.from_dict({"variables": {"answer": "yes"}}))
+
+    assert take_job(client, "sdk-answered").variables.to_dict() == {"total": 12, "answer": "yes"}

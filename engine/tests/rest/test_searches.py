@@ -1,0 +1,121 @@
+"""Filters, orders and pages, on a node with three partitions."""
+
+import pytest
+from flowplane_engine.core.partitioning import partition_of_key
+from tests.bpmn.build import catch, end, message, process, service_task, start, user_task
+from tests.node.process import NodeProcess
+from tests.rest.client import Rest, assert_refused
+
+TASK = user_task(
+    "approve",
+    native=True,
+    assignment={"assignee": "=owner", "candidateGroups": "=groups"},
+    schedule={"dueDate": "=due"},
+    priority="=number",
+    inputs={"double": "=number * 2"},
+)
+# A task's priority is its number.
+TASKS = {
+    1: {"owner": "ada", "groups": ["sales"], "due": "2027-01-01T12:00:00+02:00"},
+    2: {"owner": "ada*", "groups": ["sales", "legal"], "due": "2027-01-01T11:00:00Z"},
+    3: {"owner": "[bob]", "due": "2027-01-01T11:00:00Z"},
+    4: {"groups": ["legal"]},
+    5: {"due": "2026-06-01"},
+}
+
+
+@pytest.fixture(scope="module")
+def rest(tmp_path_factory):
+    with NodeProcess(tmp_path_factory.mktemp("node"), "--partitions", "3") as node, Rest(node.port) as rest:
+        rest.deploy(process(start(), TASK, end()))
+        for number, variables in TASKS.items():
+            rest.start(number=number, **variables)
+        yield rest
+
+
+def numbers(tasks):
+    return [task["priority"] for task in tasks]
+
+
+@pytest.mark.parametrize(
+    ("conditions", "expected"),
+    [
+        ({"state": "CREATED", "tags": [], "name": None}, [1, 2, 3, 4, 5]),
+        ({"state": "COMPLETED"}, []),
+        ({"assignee": "ada"}, [1]),
+        ({"assignee": {"$exists": False, "$in": []}}, [4, 5]),
+        ({"assignee": {"$neq": "ada", "$exists": True}}, [2, 3]),
+        ({"assignee": {"$like": "a?a*"}}, [1, 2]),
+        ({"assignee": {"$like": r"ada\*"}}, [2]),
+        ({"assignee": {"$like": "[bob]"}}, [3]),
+        ({"candidateGroup": "legal"}, [2, 4]),
+        ({"candidateGroup": {"$notIn": ["sales", "other"]}}, [3, 4, 5]),
+        ({"priority": {"$gt": 1, "$lte": "3"}}, [2, 3]),
+        ({"dueDate": {"$lt": "2027-01-01T11:30:00+01:00"}}, [1, 5]),
+        ({"processInstanceVariables": [{"name": "owner", "value": '"ada"'}]}, [1]),
+        ({"localVariables": [{"name": "double", "value": {"$in": ["4", "6"]}}]}, [2, 3]),
+        ({"priority": {"$lt": 4}, "$or": [{"assignee": "ada"}, {"candidateGroup": "legal"}]}, [1, 2]),
+    ],
+)
+def test_filters(rest, conditions, expected):
+    result = rest.post("user-tasks/search", filter=conditions)
+
+    assert sorted(numbers(result["items"])) == expected
+    assert result["page"]["totalItems"] == len(expected)
+
+
+@pytest.mark.parametrize(("order", "expected"), [("ASC", [5, 1, 2, 3, 4]), ("DESC", [2, 3, 1, 5, 4])])
+def test_pages_follow_each_other_in_both_directions_and_missing_values_come_last(rest, order, expected):
+    def search(**page):
+        result = rest.post(
+            "user-tasks/search", sort=[{"field": "dueDate", "order": order}, {"field": "priority"}], page=page
+        )
+        assert result["page"]["totalItems"] == 5
+        return numbers(result["items"]), result["page"]
+
+    first, page = search(limit=2)
+    second, page = search(limit=2, after=page["endCursor"])
+    third, page = search(limit=2, after=page["endCursor"])
+
+    assert first + second + third == expected
+    assert search(limit=2, before=page["startCursor"])[0] == second
+    assert search(after=page["endCursor"])[0] == search(limit=0)[0] == []
+    assert search(**{"from": 1, "limit": 3})[0] == expected[1:4]
+
+
+@pytest.mark.parametrize(
+    ("query", "reason"),
+    [
+        ({"filter": {"owner": "ada"}}, "no filter 'owner'"),
+        ({"filter": {"priority": "high"}}, "priority needs a whole number"),
+        ({"filter": {"dueDate": {"$gt": "tomorrow"}}}, "dueDate needs a date and time"),
+        ({"filter": {"assignee": {"$regex": "a"}}}, "$like with a pattern"),
+        ({"filter": {"localVariables": {"double": 2}}}, "must be a list"),
+        ({"filter": {"$or": [{"assignee": "a"}] * 101}}, "at most 100 conditions"),
+        ({"sort": [{"field": "assignee"}]}, "cannot be sorted by 'assignee'"),
+        ({"page": {"limit": 10_001}}, "10,000"),
+        ({"page": {"after": "nonsense"}}, "cursor"),
+        ({"page": {"after": "WzFd"}}, "cursor"),
+    ],
+)
+def test_an_invalid_search_is_refused(rest, query, reason):
+    assert_refused(rest.send("POST", "user-tasks/search", **query), 400, reason)
+
+
+def test_a_correlated_message_names_its_instance_on_any_partition(rest):
+    rest.deploy(process(start(), catch("paid", message("paid", "=order")), service_task("ship"), process_id="waiting"))
+    keys = [rest.start("waiting", order=7) for _ in range(3)]
+    assert {partition_of_key(int(key)) for key in keys} == {1, 2, 3}
+
+    receivers = [
+        rest.post("messages/correlation", name="paid", correlationKey=7, variables={"nth": nth})["processInstanceKey"]
+        for nth in range(3)
+    ]
+
+    jobs = sorted(rest.take_jobs("ship"), key=lambda job: job["variables"]["nth"])
+    assert [job["processInstanceKey"] for job in jobs] == receivers
+    assert sorted(receivers) == sorted(keys)
+    assert_refused(rest.send("POST", "messages/correlation", name="paid", correlationKey="7"), 404, "No instance takes")
+    # It was not kept.
+    rest.start("waiting", order=7)
+    assert rest.take_jobs("ship") == []
