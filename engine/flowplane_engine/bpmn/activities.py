@@ -175,7 +175,7 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
 def _may_read(xml: XmlElement, name: str) -> bool:
     """Return whether a name appears in any expression within an element."""
     attributes = (text for descendant in xml.iter() for text in descendant.values() if text.lstrip().startswith("="))
-    kinds = "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
+    kinds = "condition", "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
     contents = map(document.text, document.descendants(xml, *kinds))
     word = re.compile(rf"(?<!\w)(?<![^.]\.){re.escape(name)}(?!\w)")
     return any(word.search(text) for text in chain(attributes, contents))

@@ -66,6 +66,7 @@ def check_ids(source: Source, processes: list[XmlElement]) -> None:
 
 def check_graph(draft: Draft) -> None:
     """Report invalid relationships between the elements of a process."""
+    _check_start_conditions(draft)
     for element, xml in draft.origins.items():
         kind = document.kind(xml)
         default_id = document.reference(xml, "default")
@@ -82,6 +83,15 @@ def check_graph(draft: Draft) -> None:
             activity_id = element.event.name.text
             if activity_id and activity_id not in draft.process.by_id:
                 draft.problems.add(xml, f"compensates {shorten(activity_id)!r}, which does not exist in this process")
+
+
+def _check_start_conditions(draft: Draft) -> None:
+    first_with: dict[str, Element] = {}
+    for start in draft.process.start_events:
+        if start.condition is not None:
+            first = first_with.setdefault(start.condition.expression.text[1:].strip(), start)
+            if first is not start:
+                draft.problems.add(draft.origins[start], f"has the same condition as {first.id!r}")
 
 
 def _check_event_gateway(draft: Draft, xml: XmlElement, gateway: Element) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.activities import read_job_task
+from flowplane_engine.bpmn.conditions import read_condition
 from flowplane_engine.bpmn.cron import is_cron, next_occurrence
 from flowplane_engine.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.bpmn.problems import name_kind, shorten, with_article
@@ -24,7 +25,7 @@ NO_EVENT = ""
 LINK = "link"
 COMPENSATION = "compensate"
 _TYPES = {event_type.value: event_type for event_type in EventType} | {COMPENSATION: EventType.COMPENSATION}
-_FROM_OUTSIDE = {"timer", "message", "signal"}
+_FROM_OUTSIDE = {"timer", "message", "signal", "conditional"}
 _ALLOWED = {
     "startEvent": {NO_EVENT, *_FROM_OUTSIDE, "error", "escalation"},
     "intermediateCatchEvent": {*_FROM_OUTSIDE, LINK},
@@ -34,7 +35,6 @@ _ALLOWED = {
 }
 THROWING = {"intermediateThrowEvent", "endEvent"}
 _NOT_YET_SUPPORTED = {
-    "conditional": "a conditional event",
     "cancel": "a cancel event",
     "eventDefinitionRef": "an event that is defined outside the process",
 }
@@ -140,6 +140,8 @@ def _read_definition(source: Source, xml: XmlElement, definition: XmlElement, ne
         return _read_message(source, xml, definition, needs_key)
     if event_type is EventType.TIMER:
         return _read_timer(source, xml, definition)
+    if event_type is EventType.CONDITIONAL:
+        return EventDefinition(event_type, NOTHING, NOTHING, NOTHING, condition=read_condition(source, xml, definition))
     name = NOTHING
     if event_type is EventType.SIGNAL:
         name = _read_name(source, xml, definition, "signal", "name", is_needed=True)

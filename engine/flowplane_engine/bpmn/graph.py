@@ -47,6 +47,7 @@ class EventType(Enum):
     ESCALATION = "escalation"
     COMPENSATION = "compensation"
     TERMINATE = "terminate"
+    CONDITIONAL = "conditional"
 
 
 class TimerKind(Enum):
@@ -55,6 +56,16 @@ class TimerKind(Enum):
     DATE = "date"
     DURATION = "duration"
     CYCLE = "cycle"
+
+
+@dataclass(slots=True, eq=False)
+class Condition:
+    """The condition of a conditional event. It is checked again when one of its variables is created or updated."""
+
+    expression: Expression
+    variable_names: frozenset[str]
+    sees_creation: bool
+    sees_update: bool
 
 
 @dataclass(slots=True, eq=False)
@@ -73,6 +84,7 @@ class EventDefinition:
     correlation_key: Expression
     timer: Expression
     timer_kind: TimerKind = TimerKind.DURATION
+    condition: Condition | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -168,6 +180,7 @@ class Element:
         compensation_handler: the activity that undoes this activity once it has completed.
         body: the activity that a LOOP repeats.
         reads_variables: whether entering it reads variables.
+        has_conditions: one of its `catches` is a conditional event.
     """
 
     id: str
@@ -195,6 +208,12 @@ class Element:
     call: Call | None = None
     decision: DecisionCall | None = None
     reads_variables: bool = True
+    has_conditions: bool = False
+
+    @property
+    def condition(self) -> Condition | None:
+        """The condition that it waits for, if it is a conditional event or an event subprocess that one starts."""
+        return None if self.event is None else self.event.condition
 
     def __repr__(self) -> str:
         return f"<{self.behavior.name} {self.id}>"

@@ -35,6 +35,7 @@ def complete_graph(draft: Draft) -> None:
         if node is not None:
             node.is_unconditional = _is_unconditional(node)
             node.reads_variables = _reads_variables(node)
+            node.has_conditions = any(catcher.condition is not None for catcher in node.catches)
 
 
 def _find_upstream(draft: Draft, gateway: Element) -> frozenset[Element]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core.events import (
+    ConditionSubscribed,
     Exit,
     FormatRaised,
     IncidentReason,
@@ -18,7 +19,14 @@ from flowplane_engine.core.events import (
     WaitEnded,
 )
 from flowplane_engine.core.formats import DECISIONS_FORMAT
-from flowplane_engine.core.instances import NO_VARIABLES, MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.core.instances import (
+    NO_VARIABLES,
+    ConditionSubscription,
+    MessageSubscription,
+    SignalSubscription,
+    Subscription,
+    Timer,
+)
 from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE, find_excess, has_room
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.requests import DeliverSignal
@@ -73,6 +81,8 @@ class EventCatcher:
             case EventType.SIGNAL:
                 signal: str = event.name.evaluate(context, "string")
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, signal)
+            case EventType.CONDITIONAL:
+                return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
         return None
 
     def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
@@ -86,6 +96,8 @@ class EventCatcher:
                 self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)
             elif isinstance(opened, SignalSubscription):
                 self._tokens.written_bytes += len(opened.name)
+            elif isinstance(opened, ConditionSubscription):
+                self._tokens.changes.unchecked[key] = opened
             elif isinstance(opened, Timer) and self._state.format < DECISIONS_FORMAT and is_cron(opened.interval):
                 # The cycle came from an expression, so the deployment could not know.
                 self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
@@ -102,13 +114,7 @@ class EventCatcher:
             tokens.complete(owner, variables)
         elif owner.key == element.process.key:
             # The owner represents the definition: this is a start event.
-            started = tokens.start(element.process, correlation_key=correlation_key)
-            start = tokens.place(started, element)
-            tokens.take_results(start, variables)
-            if element.outputs:
-                # Do this first, because event subprocesses may depend on variables that these mappings create.
-                tokens.steps.append((start, Step.FINISH))
-            tokens.steps.append((started, Step.BEGIN))
+            self.start_instance(element, variables, correlation_key)
         elif element.behavior is Behavior.SCOPE:
             tokens.take_results(self._enter_event_subprocess(owner, element), variables)
         else:
@@ -117,6 +123,18 @@ class EventCatcher:
             if element.is_interrupting:
                 self._interrupt(owner)
             tokens.complete(tokens.place(parent, element), variables)
+
+    def start_instance(self, element: Element, variables: bytes, correlation_key: str = "") -> ElementInstance:
+        """Start a process instance at a start event that has occurred."""
+        tokens = self._tokens
+        started = tokens.start(element.process, correlation_key=correlation_key)
+        start = tokens.place(started, element)
+        tokens.take_results(start, variables)
+        if element.outputs:
+            # Do this first, because event subprocesses may depend on variables that these mappings create.
+            tokens.steps.append((start, Step.FINISH))
+        tokens.steps.append((started, Step.BEGIN))
+        return started
 
     def _interrupt(self, owner: ElementInstance) -> None:
         is_event_based_gateway = owner.element.behavior is Behavior.CATCH and owner.element.event is None
@@ -131,9 +149,7 @@ class EventCatcher:
             for child in owner.children:
                 tokens.terminate(child, ends_scope=True)
             for wait in owner.waits:
-                if isinstance(wait, (Timer, MessageSubscription, SignalSubscription)) and is_event_subprocess(
-                    wait.element
-                ):
+                if isinstance(wait, Subscription) and is_event_subprocess(wait.element):
                     tokens.end_wait(wait)
         assert element.start is not None
         return tokens.place(tokens.enter(owner, element), element.start)

@@ -13,7 +13,7 @@ from flowplane_engine.bpmn.graph import Element, EventType, Process
 from flowplane_engine.bpmn.reader import ModelError
 from flowplane_engine.core.events import ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
-from flowplane_engine.core.formats import DECISIONS_FORMAT, require_format
+from flowplane_engine.core.formats import CONDITIONS_FORMAT, DECISIONS_FORMAT, require_format
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -136,6 +136,9 @@ class Deployments:
         waits: list[PlannedWait] = []
         for start in process.start_events:
             assert start.event is not None
+            if start.condition is not None:
+                # A client has it evaluated, on any partition.
+                continue
             refusal = f"{resource_name} cannot be deployed:\nThe start event {start.id!r}"
             try:
                 if start.event.type is not EventType.MESSAGE:
@@ -209,6 +212,8 @@ def _format_of(model: Model) -> int:
 
 
 def _format_of_element(element: Element) -> int:
+    if element.condition is not None:
+        return CONDITIONS_FORMAT
     event = element.event
     has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)
     return DECISIONS_FORMAT if has_cron or element.decision is not None else 1

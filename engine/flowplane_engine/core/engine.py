@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING, assert_never
 from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
+from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.events import (
     ClockSetBack,
+    ConditionScheduled,
     IncidentReason,
     JobReleased,
     JobRetriesUpdated,
@@ -29,7 +31,15 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.formats import LATEST_FORMAT
-from flowplane_engine.core.instances import NO_VARIABLES, Incident, Job, MessageSubscription, PostponedStep, Timer
+from flowplane_engine.core.instances import (
+    NO_VARIABLES,
+    ConditionSubscription,
+    Incident,
+    Job,
+    MessageSubscription,
+    PostponedStep,
+    Timer,
+)
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
 from flowplane_engine.core.messages import Correlation, MessageBroker
@@ -86,7 +96,8 @@ class Engine:
         self._tokens = Tokens(self.state)
         self._catcher = EventCatcher(self._tokens)
         self._messages = MessageBroker(self._tokens, self._catcher)
-        self._execution = Execution(self._tokens, self._catcher, self._messages)
+        self._conditions = Conditions(self._tokens, self._catcher)
+        self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions)
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher)
         self._repair = Repair(self._tokens, self._catcher)
@@ -145,7 +156,7 @@ class Engine:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.
 
         One call does a limited amount of work, so call again while `next_due` is in the past. `pauses_tokens` defers
-        timers and postponed steps, the only items that can make the state grow.
+        timers, postponed steps and checks, the only items that can make the state grow.
 
         Raises:
             DueItemFailed: an item failed partway.
@@ -154,7 +165,7 @@ class Engine:
         held = []
         while state.due and state.due[0][0] <= state.now and has_budget():
             due, key = heapq.heappop(state.due)
-            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
+            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep | ConditionSubscription):
                 held.append((due, key))
                 continue
             try:
@@ -194,6 +205,12 @@ class Engine:
                     self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
                 else:
                     self._tokens.steps.append((wait.owner, wait.step))
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._conditions.block(wait, IncidentReason.LIMIT, excess)
+                else:
+                    self._tokens.changes.unchecked[key] = wait
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
         """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
@@ -210,6 +227,9 @@ class Engine:
             case PostponedStep():
                 self._tokens.emit(WaitEnded(key))
                 self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                self._conditions.block(wait, IncidentReason.INTERNAL, message)
 
     # Other partitions -------------------------------------------------------------------------------------------------
 
@@ -299,7 +319,7 @@ class Engine:
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,
                 f"The process {process.id!r} has no start event without a trigger: "
-                "a message, timer or signal starts it.",
+                "a message, timer, signal or condition starts it.",
             )
         paths = [self._repair.find_path(process.root, element_id) for element_id in start_at]
         instance = self._tokens.start(process, variables)
@@ -311,6 +331,13 @@ class Engine:
             self._repair.enter_path(instance, path)
         self._execution.run()
         return instance
+
+    def evaluate_conditions(self, variables: bytes, process_key: int = 0) -> list[ElementInstance]:
+        """Start an instance for each conditional start event that holds, in one version or in all latest ones."""
+        processes = [self._deployments.find_process("", -1, process_key)] if process_key else self.state.latest.values()
+        instances = self._conditions.start_instances(processes, variables)
+        self._execution.run()
+        return instances
 
     def cancel_instance(self, key: int) -> None:
         """Cancel a process instance and everything in it."""
@@ -407,6 +434,8 @@ class Engine:
                 self._tokens.emit(TimerRepeated(timer.key, self.state.now, timer.repetitions))
             case MessageSubscription() as subscription:
                 self._tokens.new_subscriptions.append(subscription)
+            case ConditionSubscription(due=0) as condition:
+                self._tokens.changes.unchecked[condition.key] = condition
             case None if not incident.wait_key:
                 self._tokens.steps.append((incident.owner, incident.step))
         self._execution.run()

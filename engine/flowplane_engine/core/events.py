@@ -371,4 +371,19 @@ class JobHeadersChanged(Event, tag=38):
     headers: bytes
 
 
+class ConditionSubscribed(Event, tag=39):
+    """The owner waits for the condition of `element`."""
+
+    key: int
+    owner_key: int
+    element: int
+
+
+class ConditionScheduled(Event, tag=40):
+    """The check of a condition is postponed until `due`. With 0, it is no longer postponed."""
+
+    key: int
+    due: int
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

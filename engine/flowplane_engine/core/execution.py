@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.graph import Element, SequenceFlow
     from flowplane_engine.core.catching import EventCatcher
+    from flowplane_engine.core.conditions import Conditions
     from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.messages import MessageBroker
     from flowplane_engine.core.tokens import Tokens
@@ -58,11 +59,12 @@ if TYPE_CHECKING:
 class Execution:
     """The steps of element instances."""
 
-    def __init__(self, tokens: Tokens, catcher: EventCatcher, messages: MessageBroker) -> None:
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, messages: MessageBroker, conditions: Conditions) -> None:
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
         self._messages = messages
+        self._conditions = conditions
         self._loops = Loops(tokens)
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
@@ -76,18 +78,21 @@ class Execution:
             Behavior.SCOPE: self._plan_scope,
             Behavior.LOOP: self._loops.plan,
             Behavior.CALL: self._plan_call,
-            Behavior.DECIDE: self._plan_decision,
+            Behavior.DECIDE: self._plan_decision_task,
             Behavior.THROW: self._plan_throw,
         }
 
     def run(self) -> None:
         """Run all queued steps and the steps that they queue."""
         tokens = self._tokens
-        steps, instances = tokens.steps, self._state.instances
+        steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
         while True:
-            while steps:
+            while steps or unchecked:
+                if unchecked:
+                    done += self._check_conditions(MAX_STEPS - done, last_effort)
+                    continue
                 instance, step = steps.popleft()
                 if instances.get(instance.key) is not instance:
                     continue
@@ -102,6 +107,18 @@ class Execution:
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 return
             self._messages.correlate_buffered_messages()
+
+    def _check_conditions(self, steps_left: int, last_effort: float) -> int:
+        """Check the conditions whose variables have changed, and return how many there were."""
+        done = 0
+        for subscription in self._conditions.take_unchecked():
+            done += 1
+            if done > steps_left or self._effort > last_effort:
+                self._conditions.postpone(subscription)
+            else:
+                self._conditions.check(subscription)
+                self._effort = self._tokens.count_effort()
+        return done
 
     def _postpone(self, instance: ElementInstance, step: Step) -> None:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
@@ -174,6 +191,12 @@ class Execution:
             self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
 
         return create
+
+    def _plan_decision_task(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        if element.has_conditions:
+            # Its boundary events must be checked before there is a result, so the decision is a step of its own.
+            return lambda: self._tokens.steps.append((instance, Step.CONTINUE))
+        return self._plan_decision(instance, element, context)
 
     def _plan_decision(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         call = element.decision
@@ -258,6 +281,8 @@ class Execution:
         element = instance.element
         if element.behavior is Behavior.JOIN:
             self._finish_complete_join(instance)
+        elif element.decision is not None and not instance.is_compensating:
+            self._plan_decision(instance, element, self._tokens.context_of(instance))()
         elif instance.is_compensating or element.behavior is not Behavior.LOOP:
             last = instance.last_child
             if last is None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.events import IncidentReason, Step
 
 T = TypeVar("T")
@@ -286,6 +286,28 @@ class SignalSubscription(_Wait):
         self.name = name
 
 
+class ConditionSubscription(_Wait):
+    """Waits for the condition of `element`. It is `due` while a check is postponed."""
+
+    __slots__ = ("element",)
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element) -> None:
+        super().__init__(key, owner)
+        self.element = element
+
+    @property
+    def condition(self) -> Condition:
+        """What it waits for."""
+        condition = self.element.condition
+        assert condition is not None
+        return condition
+
+    @property
+    def incident(self) -> Incident | None:
+        """The open incident of its last check."""
+        return next((it for it in self.owner.waits if isinstance(it, Incident) and it.wait_key == self.key), None)
+
+
 class Incident(_Wait):
     """Blocks its owner until resolved. Then `step` is retried, or the job or timer `wait_key` resumes."""
 
@@ -311,8 +333,8 @@ class PostponedStep(_Wait):
         self.step = step
 
 
-Wait: TypeAlias = Job | Timer | MessageSubscription | SignalSubscription | Incident | PostponedStep
-Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription
+Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
+Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
 
 
 class Message:

@@ -23,6 +23,8 @@ MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
 # The same for expression work, as a share of one step's budget.
 MAX_EFFORT = 0.5
+# The same for the conditions of all start events together. One command cannot postpone them, and is rejected instead.
+MAX_START_EFFORT = 2.0
 # The delay of postponed steps. An endless loop in a model must leave time for other work.
 PAUSE_MS = 10
 # After this many events, the remaining due items are postponed.

@@ -9,13 +9,22 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.catching import is_event_subprocess
 from flowplane_engine.core.events import (
+    ConditionSubscribed,
     ElementMigrated,
     MessageSubscribed,
     SignalSubscribed,
     Step,
     TimerStarted,
 )
-from flowplane_engine.core.instances import Incident, MessageSubscription, PostponedStep, SignalSubscription, Timer
+from flowplane_engine.core.instances import (
+    ConditionSubscription,
+    Incident,
+    MessageSubscription,
+    PostponedStep,
+    SignalSubscription,
+    Subscription,
+    Timer,
+)
 from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTES, check_room
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
@@ -27,7 +36,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.graph import Element, EventType, Process
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
-    from flowplane_engine.core.instances import ElementInstance, Subscription
+    from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
 
@@ -204,10 +213,15 @@ class Repair:
             self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
         for instance, target, waits in plans:
             subscriptions = _subscriptions(instance)
+            checked = {_identify_condition(wait, element_ids) for wait in _checked_conditions(instance)}
             self._tokens.emit(ElementMigrated(instance.key, process.key, target.index))
             for subscription in subscriptions:
                 self._tokens.end_wait(subscription)
             self._catcher.open_waits(instance, waits)
+            for wait in _checked_conditions(instance):
+                if _identify_condition(wait, {}) in checked:
+                    # A second check would trigger a non-interrupting event again.
+                    del self._tokens.changes.unchecked[wait.key]
 
     def _plan_move(
         self, instance: ElementInstance, process: Process, element_ids: Mapping[str, str]
@@ -254,6 +268,8 @@ class Repair:
             case SignalSubscription():
                 name = wait.name
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, name)
+            case ConditionSubscription():
+                return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
 
 
 def find_element_instance(state: State, key: int) -> ElementInstance:
@@ -322,7 +338,16 @@ def _find_sources(join: Element) -> dict[int, str]:
 
 
 def _subscriptions(instance: ElementInstance) -> list[Subscription]:
-    return [wait for wait in instance.waits if isinstance(wait, (Timer, MessageSubscription, SignalSubscription))]
+    return [wait for wait in instance.waits if isinstance(wait, Subscription)]
+
+
+def _checked_conditions(instance: ElementInstance) -> list[ConditionSubscription]:
+    """Return the subscriptions to conditions whose check is neither postponed nor blocked."""
+    return [it for it in instance.waits if isinstance(it, ConditionSubscription) and not it.due and not it.incident]
+
+
+def _identify_condition(wait: ConditionSubscription, element_ids: Mapping[str, str]) -> tuple[str, str]:
+    return element_ids.get(wait.element.id, wait.element.id), wait.condition.expression.text
 
 
 def _identity(element: Element, element_ids: Mapping[str, str]) -> tuple[str, EventType | None]:

@@ -16,6 +16,7 @@ from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core.events import IncidentReason, RemoteSubscribed, Step
 from flowplane_engine.core.instances import (
     NO_VARIABLES,
+    ConditionSubscription,
     ElementInstance,
     Incident,
     Job,
@@ -125,9 +126,15 @@ class _PostponedStepRow(_Row, tag_field="kind", tag=6):
     due: int
 
 
-_WaitRow: TypeAlias = (
-    _JobRow | _TimerRow | _MessageSubscriptionRow | _SignalSubscriptionRow | _IncidentRow | _PostponedStepRow
-)
+class _ConditionSubscriptionRow(_Row, tag_field="kind", tag=7):
+    key: int
+    owner_key: int
+    element: int
+    due: int
+
+
+_SubscriptionRow: TypeAlias = _TimerRow | _MessageSubscriptionRow | _SignalSubscriptionRow | _ConditionSubscriptionRow
+_WaitRow: TypeAlias = _JobRow | _SubscriptionRow | _IncidentRow | _PostponedStepRow
 
 
 class _MessageRow(_Row):
@@ -274,6 +281,8 @@ def _wait_row(wait: Wait) -> _WaitRow:
             return _IncidentRow(key, owner_key, wait.reason, wait.message, wait.step, wait.wait_key)
         case PostponedStep():
             return _PostponedStepRow(key, owner_key, wait.step, wait.due)
+        case ConditionSubscription():
+            return _ConditionSubscriptionRow(key, owner_key, wait.element.index, wait.due)
 
 
 # Load -----------------------------------------------------------------------------------------------------------------
@@ -358,6 +367,10 @@ def _load_wait(state: State, row: _WaitRow) -> Wait:
             step = PostponedStep(row.key, owner, row.step)
             step.due = row.due
             return step
+        case _ConditionSubscriptionRow():
+            condition = ConditionSubscription(row.key, owner, _element(state, owner.element.process.key, row.element))
+            condition.due = row.due
+            return condition
 
 
 def _element(state: State, process_key: int, index: int) -> Element:

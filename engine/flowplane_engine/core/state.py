@@ -15,6 +15,7 @@ from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.instances import (
+    ConditionSubscription,
     ElementInstance,
     Incident,
     Job,
@@ -33,7 +34,7 @@ from flowplane_engine.core.resources import Resources
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.requests import Subscribe
 
 _Name = TypeVar("_Name")
@@ -77,6 +78,8 @@ class State:
         self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: dict[tuple[str, str], dict[int, MessageSubscription]] = {}
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
+        # By each scope whose variables they see, so that a write need not search the instances in its scope.
+        self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
         # By name and correlation key.
         self.buffered_messages: dict[tuple[str, str], dict[int, Message]] = {}
         # Name, correlation key and the client's id -> the last message with them.
@@ -127,6 +130,8 @@ class State:
             e.TimerRepeated: self._repeat_timer,
             e.MessageSubscribed: self._subscribe_to_message,
             e.SignalSubscribed: self._subscribe_to_signal,
+            e.ConditionSubscribed: self._subscribe_to_condition,
+            e.ConditionScheduled: self._schedule_condition,
             e.IncidentRaised: self._raise_incident,
             e.StepPostponed: self._postpone_step,
             e.WaitEnded: self._end_wait,
@@ -276,6 +281,12 @@ class State:
                 _discard(self.message_subscriptions, (wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
                 _discard(self.signal_subscriptions, wait.name, wait.key)
+            case ConditionSubscription():
+                for scope in documents.scopes_of(wait.owner):
+                    by_condition = self.condition_subscriptions[scope.key]
+                    _discard(by_condition, wait.condition, wait.key)
+                    if not by_condition:
+                        del self.condition_subscriptions[scope.key]
 
     def _create_job(self, event: e.JobCreated) -> None:
         job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
@@ -349,6 +360,19 @@ class State:
         self._add_wait(subscription)
         self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
 
+    def _subscribe_to_condition(self, event: e.ConditionSubscribed) -> None:
+        owner = self.instances[event.owner_key]
+        subscription = ConditionSubscription(event.key, owner, _element_of(owner, event.element))
+        self._add_wait(subscription)
+        self._index_condition(subscription)
+
+    def _index_condition(self, wait: ConditionSubscription) -> None:
+        for scope in documents.scopes_of(wait.owner):
+            self.condition_subscriptions.setdefault(scope.key, {}).setdefault(wait.condition, {})[wait.key] = wait
+
+    def _schedule_condition(self, event: e.ConditionScheduled) -> None:
+        self._set_due(self.waits[event.key], event.due)
+
     def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
         self.last_key = event.key
 
@@ -413,14 +437,14 @@ class State:
 
     # Due items --------------------------------------------------------------------------------------------------------
 
-    def _set_due(self, wait: Job | Timer | PostponedStep, due: int) -> None:
+    def _set_due(self, wait: Wait, due: int) -> None:
         wait.due = due
         if due:
             self._add_due(due, wait.key)
 
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         for wait in self.waits.values():
-            if isinstance(wait, Job | Timer | PostponedStep) and wait.due:
+            if wait.due:
                 # 0 would mean never.
                 wait.due = max(wait.due - event.milliseconds, 1)
         for message in self.messages.values():
@@ -453,6 +477,8 @@ class State:
                     index[wait.key] = wait
                 case SignalSubscription():
                     self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
+                case ConditionSubscription():
+                    self._index_condition(wait)
         for instance in self.instances.values():
             if instance.correlation_key:
                 self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.changes import VariableChanges
 from flowplane_engine.core.events import (
     ElementEntered,
     ElementLeft,
@@ -24,7 +25,7 @@ from flowplane_engine.core.events import (
     VariablesSet,
     WaitEnded,
 )
-from flowplane_engine.core.instances import NO_VARIABLES, Incident, MessageSubscription
+from flowplane_engine.core.instances import NO_VARIABLES, ConditionSubscription, Incident, MessageSubscription
 from flowplane_engine.core.requests import Unsubscribe
 from flowplane_engine.feel import Context
 
@@ -34,8 +35,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.requests import PartitionRequest
     from flowplane_engine.core.state import State
 
-# Reading this many bytes of variables costs about as much as one step's expression budget.
-BYTES_OF_FULL_EFFORT = 20_000_000
 # Characters of an incident's message, which may quote what a client has sent.
 MAX_MESSAGE_LENGTH = 10_000
 
@@ -68,6 +67,7 @@ class Tokens:
         # Subscriptions that may match a message which is kept here, and correlation keys that are free again.
         self.new_subscriptions: deque[MessageSubscription] = deque()
         self.released_keys: deque[tuple[str, str]] = deque()
+        self.changes = VariableChanges(state)
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
         self.sent_requests = 0
@@ -89,6 +89,8 @@ class Tokens:
 
     def end_wait(self, wait: Wait) -> None:
         """End a timer or subscription whose owner stays active."""
+        if isinstance(wait, ConditionSubscription) and (incident := wait.incident) is not None:
+            self.emit(WaitEnded(incident.key))
         self.emit(WaitEnded(wait.key))
         self._unsubscribe(wait)
 
@@ -99,6 +101,8 @@ class Tokens:
     def write(self, scope_key: int, variables: bytes) -> None:
         """Set variables of one scope."""
         self.written_bytes += len(variables)
+        if scope_key in self.state.condition_subscriptions:
+            self.changes.note_write(self.state.instances[scope_key], variables)
         self.emit(VariablesSet(scope_key, variables))
 
     def context_of(self, instance: ElementInstance) -> Context:
@@ -112,7 +116,7 @@ class Tokens:
         """Return the total expression work so far, where 1 is the budget of one step."""
         while self.contexts:
             self._effort += self.contexts.pop().used_share
-        return self._effort + self._reader.read_bytes / BYTES_OF_FULL_EFFORT
+        return self._effort + self.changes.effort + self._reader.read_bytes / documents.BYTES_OF_FULL_EFFORT
 
     # Instances ------------------------------------------------------------------------------------------------------
 
@@ -138,7 +142,7 @@ class Tokens:
     def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
         """Put a token at an element and queue its first step."""
         instance = self.place(parent, element, position)
-        completes_at_once = element.behavior is Behavior.PASS and not element.inputs
+        completes_at_once = element.behavior is Behavior.PASS and not element.inputs and not element.has_conditions
         self.steps.append((instance, Step.FINISH if completes_at_once else Step.BEGIN))
         return instance
 
@@ -178,6 +182,11 @@ class Tokens:
 
     def complete(self, instance: ElementInstance, results: bytes) -> None:
         """Finish an instance with variables from outside."""
+        if instance.element.has_conditions:
+            # Its work is done, so its own results must not trigger its boundary events.
+            for wait in instance.waits:
+                if isinstance(wait, ConditionSubscription):
+                    self.end_wait(wait)
         if results != NO_VARIABLES:
             self.take_results(instance, results)
         self.steps.append((instance, Step.FINISH))

@@ -24,6 +24,8 @@ _split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 _encode = msgspec.json.Encoder().encode
 # A document above this size is cached once it is read: a loop over 10,000 items reads its list 10,000 times.
 LARGE_DOCUMENT = 1000
+# Reading this many bytes of variables costs about as much as one step's expression budget.
+BYTES_OF_FULL_EFFORT = 20_000_000
 
 
 def merge(document: bytes, patch: bytes) -> bytes:

@@ -11,8 +11,8 @@ path, and `when` gives the next flow a condition:
         [boundary("late", "insure", timer("PT5M"), interrupting=False), service_task("remind"), end("reminded")],
     )
 
-Events are made by `message`, `signal`, `timer`, `error`, `escalation`, `compensation`, `terminate` and `link`.
-The same calls give the same file.
+Events are made by `message`, `signal`, `timer`, `condition`, `error`, `escalation`, `compensation`, `terminate` and
+`link`. The same calls give the same file.
 """
 
 from __future__ import annotations
@@ -142,6 +142,12 @@ def timer(duration=None, date=None, cycle=None):
     times = {"timeDuration": duration, "timeDate": date, "timeCycle": cycle}
     content = "".join(tag(kind, escape(text)) for kind, text in times.items() if text is not None)
     return Part("", tag("timerEventDefinition", content))
+
+
+def condition(text, names=None, events=None):
+    """`names` and `events` filter the changes of variables."""
+    settings = tag("zeebe:conditionalFilter", variableNames=names, variableEvents=events) if names or events else ""
+    return Part("", tag("conditionalEventDefinition", extension(settings) + tag("condition", escape(text))))
 
 
 def _defined(kind, key, content="", **attributes):

@@ -7,6 +7,7 @@ from tests.bpmn.build import (
     call,
     catch,
     compensation,
+    condition,
     definition,
     element,
     end,
@@ -55,6 +56,11 @@ def test_all_problems_of_a_file_are_reported_together():
     ]
 
 
+def test_two_start_events_cannot_have_the_same_condition():
+    file = process([start("a", condition("=go"))], [start("b", condition("= go"))])
+    assert problems(file) == ["The start event 'b' has the same condition as 'a'."]
+
+
 LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", eventType="start", type="log"))
 
 
@@ -88,8 +94,13 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         ),
         (
             catch("x", element("conditionalEventDefinition", "c")),
-            "The intermediate catch event 'x' has a conditional event, which is not supported yet.",
+            "The intermediate catch event 'x' has a conditional event without a condition.",
         ),
+        (
+            catch("x", condition("=go", events="create, delete")),
+            "The intermediate catch event 'x' has the variable event 'delete'; only 'create' and 'update' exist.",
+        ),
+        (throw("x", condition("=go")), "The intermediate throw event 'x' cannot have a conditional event."),
         (
             catch("x", timer("PT1S"), content=tag("signalEventDefinition")),
             "The intermediate catch event 'x' has several events, which is not supported yet.",

@@ -6,6 +6,7 @@ from math import inf
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
+from flowplane_engine.core.repair import Activation, Modification
 
 NOON = 1_800_000_000_000
 
@@ -58,6 +59,13 @@ class Scenario:
 
     def signal(self, name, variables=None):
         return self.do(self.engine.broadcast_signal, name, json.dumps(variables or {}).encode())
+
+    def set(self, key, **variables):
+        self.do(self.engine.set_variables, key, json.dumps(variables).encode())
+
+    def activate(self, key, element_id, variables=()):
+        """Put a token at an element, as an operator does."""
+        self.do(self.engine.modify_instance, key, Modification([Activation(element_id, variables)]))
 
     def take(self, job_type, limit=1):
         """Activate jobs as a worker does."""
@@ -144,6 +152,9 @@ def indexes(state):
         "user tasks": sorted(state.user_tasks),
         "messages": {name: sorted(entries) for name, entries in state.message_subscriptions.items()},
         "signals": {name: sorted(entries) for name, entries in state.signal_subscriptions.items()},
+        "conditions": {
+            key: sorted(map(sorted, entries.values())) for key, entries in state.condition_subscriptions.items()
+        },
         "kept": {name: sorted(entries) for name, entries in state.buffered_messages.items()},
         "ids": {name: message.key for name, message in state.message_ids.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
