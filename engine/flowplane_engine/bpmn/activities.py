@@ -156,7 +156,6 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
         source.problems.add(xml, "has an output collection, but no output element")
     items = source.read_expression(xml, "an input collection", texts["inputCollection"] or "null")
     result = source.read_expression(xml, "an output element", texts["outputElement"] or "null")
-    own_result = _VARIABLE.fullmatch(result.text) if texts["outputCollection"] else None
     condition = document.child(characteristics, "completionCondition")
     return Loop(
         items=items,
@@ -164,12 +163,18 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
         item_name=texts["inputElement"],
         results_name=texts["outputCollection"],
         result=result,
-        own_result_name=own_result["name"] if own_result else "",
+        own_result_name=find_result_variable(result) if texts["outputCollection"] else "",
         completion_condition=None
         if condition is None or not document.text(condition)
         else source.read_expression(xml, "a completion condition", document.text(condition)),
         shows_results=bool(texts["outputCollection"]) and _may_read(xml, texts["outputCollection"]),
     )
+
+
+def find_result_variable(result: Expression) -> str:
+    """Return the variable that an output element reads, or "" if it is more than a variable or a property of one."""
+    variable = _VARIABLE.fullmatch(result.text)
+    return variable["name"] if variable else ""
 
 
 def _may_read(xml: XmlElement, name: str) -> bool:

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 # Not possible in an id, so that no element can have this name.
 BODY_SUFFIX = "/body"
+FLOW_SUFFIX = "/flow"
 
 
 class Draft:
@@ -47,6 +48,11 @@ class Draft:
     def add_body(self, loop: Element, behavior: Behavior) -> Element:
         """Create the activity that a LOOP repeats."""
         return self._make(loop.id, loop.id + BODY_SUFFIX, behavior, loop)
+
+    def add_flow_scope(self, ad_hoc: Element) -> Element:
+        """Create the AD_HOC_FLOW of an ad hoc subprocess."""
+        name = ad_hoc.id + FLOW_SUFFIX
+        return self._make(name, name, Behavior.AD_HOC_FLOW, ad_hoc)
 
     def _make(self, element_id: str, name: str, behavior: Behavior, scope: Element | None) -> Element:
         process = self.process

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import activities, document, events
+from flowplane_engine.bpmn.ad_hoc import read_ad_hoc
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.problems import shorten
 
@@ -24,6 +25,7 @@ ACTIVITIES = {
     "receiveTask": Behavior.CATCH,
     "callActivity": Behavior.CALL,
     "subProcess": Behavior.SCOPE,
+    "adHocSubProcess": Behavior.AD_HOC,
 }
 BEHAVIORS = ACTIVITIES | {
     "startEvent": Behavior.PASS,
@@ -43,7 +45,7 @@ _WITHOUT_BEHAVIOR = {
     *("property", "dataObject", "dataObjectReference", "dataStoreReference", "ioSpecification", "ioBinding"),
     *("dataInputAssociation", "dataOutputAssociation", "correlationSubscription", "supports", "supportedInterfaceRef"),
     *("resourceRole", "performer", "humanPerformer", "potentialOwner"),
-    *("sequenceFlow", "standardLoopCharacteristics", "multiInstanceLoopCharacteristics"),
+    *("sequenceFlow", "standardLoopCharacteristics", "multiInstanceLoopCharacteristics", "completionCondition"),
 }
 MAX_NESTED_SUBPROCESSES = 50
 
@@ -72,6 +74,7 @@ _SUPPORTED_VALUES = {
     "instantiate": "false",
     "parallelMultiple": "false",
     "eventGatewayType": "Exclusive",
+    "ordering": "Parallel",
 }
 
 
@@ -102,9 +105,17 @@ def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: in
         elif kind == "boundaryEvent" and events.event_kind(xml) == events.COMPENSATION:
             # No token can reach it: `flows` connects its activity with the handler.
             draft.leave_out(xml)
+        elif scope.ad_hoc is not None and kind in ("startEvent", "endEvent"):
+            draft.problems.add(xml, "cannot be in an ad hoc subprocess")
+            draft.leave_out(xml)
+        elif scope.body is not None and not document.flag(xml, "triggeredByEvent"):
+            _read_element(draft, xml, kind, scope.body, depth)
         else:
             _read_element(draft, xml, kind, scope, depth)
-    if scope.start is None and not (scope is draft.process.root and draft.process.start_events):
+    if scope.ad_hoc is not None:
+        if all(document.flag(xml, "triggeredByEvent") for xml in document.children(scope_xml, *ACTIVITIES)):
+            draft.problems.add(scope_xml, "has no activity")
+    elif scope.start is None and not (scope is draft.process.root and draft.process.start_events):
         draft.problems.add(scope_xml, "has no start event")
 
 
@@ -129,6 +140,10 @@ def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, dept
         _read_content(draft, xml, element, depth + 1)
         if document.flag(xml, "triggeredByEvent"):
             _make_event_subprocess(draft, xml, element, scope)
+    elif kind == "adHocSubProcess":
+        element.body = draft.add_flow_scope(element)
+        element.ad_hoc = element.body.ad_hoc = read_ad_hoc(draft.source, xml)
+        _read_content(draft, xml, element, depth + 1)
 
 
 def _check_settings(draft: Draft, xml: XmlElement) -> None:

@@ -4,6 +4,8 @@ The reader does the work, so that the core has few cases:
 
 - A multi-instance activity becomes two elements with the same id: a LOOP, which has the flows and boundary events,
   and the activity in it, which is entered once for each item.
+- An ad hoc subprocess becomes two elements too: an AD_HOC, which holds its event subprocesses, and an AD_HOC_FLOW in
+  it, which holds all other elements and is entered once for each activation.
 - Whatever can happen while an element is active is in one list, `catches`: its boundary events, the event subprocesses
   in it, the events behind an event-based gateway, or the element itself.
 - A link event is a sequence flow.
@@ -32,6 +34,8 @@ class Behavior(Enum):
     JOIN = "waits for tokens on its other incoming flows"
     SCOPE = "holds elements of its own"
     LOOP = "repeats the activity in it"
+    AD_HOC = "runs the elements that an expression or a client chooses"
+    AD_HOC_FLOW = "holds one chosen element and those that follow it"
     CALL = "runs another process"
     DECIDE = "evaluates a decision"
     THROW = "makes an event happen"
@@ -161,6 +165,28 @@ class Loop:
     shows_results: bool = False
 
 
+@dataclass(slots=True, eq=False)
+class AdHoc:
+    """How an ad hoc subprocess runs.
+
+    Attributes:
+        element_ids: gives the elements to activate when it is entered.
+        cancels_remaining: what is active is terminated once the completion condition holds.
+        results_name, result, own_result_name: as in `Loop`, with one result for each flow.
+        elements: those that can be activated, by id.
+        description: those without an incoming flow, as JSON for whoever chooses among them.
+    """
+
+    element_ids: Expression
+    completion_condition: Expression | None
+    cancels_remaining: bool
+    results_name: str
+    result: Expression
+    own_result_name: str
+    elements: dict[str, Element] = field(default_factory=dict)
+    description: bytes = b"[]"
+
+
 @dataclass(slots=True, eq=False, repr=False)
 class Element:
     """An element of a process.
@@ -178,7 +204,8 @@ class Element:
         catches: elements whose events can happen while this one is active.
         start: where the token of a SCOPE begins.
         compensation_handler: the activity that undoes this activity once it has completed.
-        body: the activity that a LOOP repeats.
+        body: the activity that a LOOP repeats, or the AD_HOC_FLOW of an AD_HOC.
+        ad_hoc: the settings that an AD_HOC and its AD_HOC_FLOW share.
         reads_variables: whether entering it reads variables.
         has_conditions: one of its `catches` is a conditional event.
     """
@@ -204,6 +231,7 @@ class Element:
     compensation_handler: Element | None = None
     body: Element | None = None
     loop: Loop | None = None
+    ad_hoc: AdHoc | None = None
     job: Job | None = None
     call: Call | None = None
     decision: DecisionCall | None = None

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.ad_hoc import check_joins, list_elements
 from flowplane_engine.bpmn.checks import check_graph, check_ids, check_size
 from flowplane_engine.bpmn.draft import Draft
 from flowplane_engine.bpmn.elements import read_process
@@ -56,6 +57,7 @@ def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
     drafts = [_read(source, node, Process(document.attribute(node, "id"), 0, 0, xml)) for node in executable]
     for draft in drafts:
         check_graph(draft)
+        check_joins(draft)
     source.problems.check()
     return [draft.process for draft in drafts]
 
@@ -79,6 +81,7 @@ def _read(source: Source, xml: XmlElement, process: Process) -> Draft:
     read_process(draft)
     connect_elements(draft)
     complete_graph(draft)
+    list_elements(draft)
     return draft
 
 

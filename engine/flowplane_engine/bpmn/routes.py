@@ -72,7 +72,7 @@ def _is_unconditional(element: Element) -> bool:
 
 
 def _reads_variables(element: Element) -> bool:
-    if element.inputs or element.loop is not None or element.call is not None or element.decision is not None:
+    if element.inputs or element.behavior in (Behavior.LOOP, Behavior.AD_HOC, Behavior.CALL, Behavior.DECIDE):
         return True
     if element.job is not None:
         job = element.job

@@ -265,6 +265,12 @@ class EventCatcher:
         ]
 
 
+def is_interrupted(scope: ElementInstance) -> bool:
+    """Return whether an event subprocess has ended everything else in a scope."""
+    first = scope.first_child
+    return first is not None and is_event_subprocess(first.element) and first.element.is_interrupting
+
+
 def is_event_subprocess(element: Element) -> bool:
     """Return whether an element is a subprocess that an event starts."""
     return element.behavior is Behavior.SCOPE and element.event is not None

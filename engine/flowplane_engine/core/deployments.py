@@ -212,7 +212,7 @@ def _format_of(model: Model) -> int:
 
 
 def _format_of_element(element: Element) -> int:
-    if element.condition is not None:
+    if element.condition is not None or element.ad_hoc is not None:
         return CONDITIONS_FORMAT
     event = element.event
     has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)

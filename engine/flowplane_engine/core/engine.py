@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, assert_never
 
 from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.deployments import Deployed, Deployments
@@ -97,7 +98,8 @@ class Engine:
         self._catcher = EventCatcher(self._tokens)
         self._messages = MessageBroker(self._tokens, self._catcher)
         self._conditions = Conditions(self._tokens, self._catcher)
-        self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions)
+        self._ad_hoc = AdHocSubprocesses(self._tokens)
+        self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher)
         self._repair = Repair(self._tokens, self._catcher)
@@ -338,6 +340,17 @@ class Engine:
         instances = self._conditions.start_instances(processes, variables)
         self._execution.run()
         return instances
+
+    def activate_ad_hoc_elements(
+        self, key: int, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool = False
+    ) -> None:
+        """Activate elements of an ad hoc subprocess, given as (id, variables).
+
+        `key` is that of the subprocess, or of a process instance in which only one active one has these elements.
+        `cancels_remaining` first terminates all that is active in it.
+        """
+        self._ad_hoc.activate(key, elements, cancels_remaining=cancels_remaining)
+        self._execution.run()
 
     def cancel_instance(self, key: int) -> None:
         """Cancel a process instance and everything in it."""

@@ -110,14 +110,14 @@ class VariablesSet(Event, tag=6):
 
 
 class LoopStarted(Event, tag=7):
-    """The items that a multi-instance activity repeats for."""
+    """The items that a multi-instance activity repeats for. An ad hoc subprocess begins with none."""
 
     key: int
     items: bytes
 
 
 class LoopItemCompleted(Event, tag=8):
-    """The result of one loop iteration."""
+    """The result of one loop iteration, or of one flow of an ad hoc subprocess."""
 
     key: int
     index: int
@@ -283,7 +283,10 @@ class ElementMigrated(Event, tag=26):
 
 
 class LoopEnded(Event, tag=27):
-    """The completion condition of a multi-instance activity holds: no further item begins."""
+    """The completion condition of a multi-instance activity holds: no further item begins.
+
+    An ad hoc subprocess now completes as soon as nothing is active in it.
+    """
 
     key: int
 

@@ -14,6 +14,7 @@ from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_T
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.ad_hoc import list_results
 from flowplane_engine.core.events import (
     CompensationStarted,
     Exit,
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from flowplane_engine.bpmn.graph import Element, SequenceFlow
+    from flowplane_engine.core.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.conditions import Conditions
     from flowplane_engine.core.instances import ElementInstance
@@ -59,12 +61,20 @@ if TYPE_CHECKING:
 class Execution:
     """The steps of element instances."""
 
-    def __init__(self, tokens: Tokens, catcher: EventCatcher, messages: MessageBroker, conditions: Conditions) -> None:
+    def __init__(
+        self,
+        tokens: Tokens,
+        catcher: EventCatcher,
+        messages: MessageBroker,
+        conditions: Conditions,
+        ad_hoc: AdHocSubprocesses,
+    ) -> None:
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
         self._messages = messages
         self._conditions = conditions
+        self._ad_hoc = ad_hoc
         self._loops = Loops(tokens)
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
@@ -77,6 +87,8 @@ class Execution:
             Behavior.JOIN: self._plan_pass,
             Behavior.SCOPE: self._plan_scope,
             Behavior.LOOP: self._loops.plan,
+            Behavior.AD_HOC: ad_hoc.plan,
+            Behavior.AD_HOC_FLOW: ad_hoc.plan_flow,
             Behavior.CALL: self._plan_call,
             Behavior.DECIDE: self._plan_decision_task,
             Behavior.THROW: self._plan_throw,
@@ -283,6 +295,8 @@ class Execution:
             self._finish_complete_join(instance)
         elif element.decision is not None and not instance.is_compensating:
             self._plan_decision(instance, element, self._tokens.context_of(instance))()
+        elif element.ad_hoc is not None and element.body is not None and not instance.is_compensating:
+            self._ad_hoc.advance(instance)
         elif instance.is_compensating or element.behavior is not Behavior.LOOP:
             last = instance.last_child
             if last is None:
@@ -331,8 +345,11 @@ class Execution:
         ends_loop = False
         if parent is not None and not instance.is_compensating:
             results = self._evaluate_outputs(instance, element)
-            if parent.element.behavior is Behavior.LOOP and not parent.is_compensating:
-                ends_loop = self._loops.collect(parent, instance, results)
+            if parent.element.body is element:
+                if parent.element.loop is not None:
+                    ends_loop = self._loops.collect(parent, instance, results)
+                else:
+                    self._ad_hoc.collect(parent, instance)
             flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
             if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
                 reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
@@ -358,6 +375,8 @@ class Execution:
             for sibling in parent.children:
                 tokens.terminate(sibling)
             self._finish_next(parent)
+        elif parent.element.ad_hoc is not None and not parent.is_compensating:
+            self._ad_hoc.continue_after(parent, element)
         elif not parent.child_count or instance.is_compensating:
             tokens.steps.append((parent, Step.CONTINUE))
 
@@ -367,6 +386,8 @@ class Execution:
             results = apply_mappings(element.outputs, self._tokens.context_of(instance), changes_properties=True)
         if element.loop is not None and element.loop.results_name and instance.loop is not None:
             results[element.loop.results_name] = [msgspec.Raw(result) for result in instance.loop.results]
+        elif element.ad_hoc is not None and element.body is not None and element.ad_hoc.results_name:
+            results.setdefault(element.ad_hoc.results_name, list_results(instance))
         return results
 
     def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
@@ -438,4 +459,6 @@ def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
     """Return the scopes that a compensation event covers: the one around its event subprocess, and its own."""
     scope = instance.parent
     assert scope is not None
+    if scope.element.behavior is Behavior.AD_HOC_FLOW:
+        return _compensated_scopes(scope)
     return [scope] if scope.element.event is None else [*_compensated_scopes(scope), scope]

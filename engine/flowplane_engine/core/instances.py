@@ -19,7 +19,10 @@ NO_INSTANCES: dict[int, ElementInstance] = {}
 
 
 class LoopProgress:
-    """The items of a multi-instance activity, and the results so far. Once it has ended no further item begins."""
+    """The items of a multi-instance activity, and the results so far. Once it has ended no further item begins.
+
+    An ad hoc subprocess has one without items.
+    """
 
     __slots__ = ("has_ended", "items", "results", "size_of_results")
 
@@ -30,7 +33,9 @@ class LoopProgress:
         self.size_of_results = sum(map(len, self.results))
 
     def set_result(self, index: int, result: bytes) -> None:
-        """Keep the result of one item."""
+        """Keep the result of one item, or add one after the last."""
+        if index == len(self.results):
+            self.results.append(b"")
         self.size_of_results += len(result) - len(self.results[index])
         self.results[index] = result
 

@@ -34,6 +34,8 @@ MAX_VISIBLE_BYTES = 8 * MEGABYTE
 # All variables that one message or signal writes, plus the approximate event overhead per receiver.
 MAX_DELIVERED_BYTES = 16 * MEGABYTE
 BYTES_FOR_EACH_RECEIVER = 100
+# The approximate size of the events that start a flow of an ad hoc subprocess. One step can start thousands.
+BYTES_FOR_EACH_FLOW = 400
 # The same file is stored with each of its processes.
 MAX_DEPLOYED_BYTES = 24 * MEGABYTE
 # Stops infinite recursion of a process.

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.core.catching import is_event_subprocess
+from flowplane_engine.core.ad_hoc import list_own_variables
+from flowplane_engine.core.catching import is_event_subprocess, is_interrupted
 from flowplane_engine.core.events import (
     ConditionSubscribed,
     ElementMigrated,
@@ -29,7 +30,7 @@ from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTE
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.variables import scopes_of
-from flowplane_engine.feel import EvaluationError
+from flowplane_engine.feel import EvaluationError, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -222,6 +223,9 @@ class Repair:
                 if _identify_condition(wait, {}) in checked:
                     # A second check would trigger a non-interrupting event again.
                     del self._tokens.changes.unchecked[wait.key]
+        for instance in moving:
+            if instance.element.behavior is Behavior.AD_HOC and instance.loop is not None:
+                self._tokens.write(instance.key, encode_json(list_own_variables(instance)))
 
     def _plan_move(
         self, instance: ElementInstance, process: Process, element_ids: Mapping[str, str]
@@ -239,11 +243,10 @@ class Repair:
         open_waits = {wait.element: wait for wait in _subscriptions(instance)}
         waits: list[PlannedWait] = []
         added: list[Element] = []
-        is_interrupted = _is_interrupted(instance)
         for element in target.catches:
             old = counterparts.get(_identity(element, {}))
             if old is None:
-                if not (is_interrupted and is_event_subprocess(element)):
+                if not (is_interrupted(instance) and is_event_subprocess(element)):
                     added.append(element)
             elif old in open_waits:
                 waits.append(self._renew(open_waits[old], element))
@@ -312,6 +315,9 @@ def _list_scopes(element: Element) -> list[Element]:
 
 
 def _find_child(scope: ElementInstance, element: Element) -> ElementInstance | None:
+    if element.behavior is Behavior.AD_HOC_FLOW:
+        # Each activation in an ad hoc subprocess has its own variables and result.
+        return None
     return next((child for child in scope.children if child.element is element), None)
 
 
@@ -366,12 +372,6 @@ def _has_started(instance: ElementInstance) -> bool:
     )
 
 
-def _is_interrupted(instance: ElementInstance) -> bool:
-    """Return whether an event subprocess has ended everything else in a scope."""
-    elements = (child.element for child in instance.children)
-    return any(is_event_subprocess(element) and element.is_interrupting for element in elements)
-
-
 def _scope_around(instance: ElementInstance, scope_id: str) -> ElementInstance:
     while instance.element.id != scope_id:
         assert instance.parent is not None
@@ -387,7 +387,8 @@ def _counterpart(element: Element, process: Process, element_ids: Mapping[str, s
     if scope is None:
         return None
     if element.scope.body is element:
-        return scope.body
+        body = scope.body
+        return body if body is not None and (body.ad_hoc is None) == (element.ad_hoc is None) else None
     target = process.by_id.get(element_ids.get(element.id, element.id))
     if target is None or target.scope is not scope:
         return None

@@ -11,6 +11,7 @@ from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
@@ -225,6 +226,10 @@ class State:
             parent.remove_child(instance)
             if event.how is e.Exit.KEPT:
                 instance.forget_progress()
+                if parent.element.behavior is Behavior.AD_HOC_FLOW:
+                    # Any flow of the subprocess can compensate it, also after its own flow has ended.
+                    assert parent.parent is not None
+                    parent = instance.parent = parent.parent
                 parent.keep(instance)
 
     def _set_variables(self, event: e.VariablesSet) -> None:

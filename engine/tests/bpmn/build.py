@@ -205,6 +205,13 @@ def event_subprocess(element_id, *path, **options):
     return _scope("subProcess", element_id, path, triggeredByEvent=True, **options)
 
 
+def ad_hoc(element_id, *path, active=None, results=None, result=None, until=None, extensions="", **options):
+    """Return an ad hoc subprocess; `active` gives the ids of the elements to activate."""
+    extensions += tag("zeebe:adHoc", activeElementsCollection=active, outputCollection=results, outputElement=result)
+    last = [] if until is None else [[Part("", tag("completionCondition", escape(until)))]]
+    return _scope("adHocSubProcess", element_id, (*path, *last), extensions=extensions, **options)
+
+
 def loop(items, item=None, results=None, result=None, sequential=False, until=None):
     """Make an activity repeat: `service_task("pay", loop=loop("=bills", item="bill"))`."""
     variables = {"inputElement": item, "outputCollection": results, "outputElement": result}

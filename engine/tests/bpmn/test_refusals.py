@@ -3,6 +3,7 @@
 import pytest
 from flowplane_engine.bpmn.reader import ModelError
 from tests.bpmn.build import (
+    ad_hoc,
     boundary,
     call,
     catch,
@@ -21,6 +22,7 @@ from tests.bpmn.build import (
     link,
     loop,
     message,
+    parallel,
     process,
     read_resource,
     receive_task,
@@ -68,9 +70,25 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
     ("part", "problem"),
     [
         (element("transaction", "x", content=tag("task", id="a")), "The transaction 'x' is not supported yet."),
+        (ad_hoc("x", throw("a")), "The ad hoc subprocess 'x' has no activity."),
+        (ad_hoc("x", start("s"), task("a")), "The start event 's' cannot be in an ad hoc subprocess."),
+        (ad_hoc("x", task("a"), end("e")), "The end event 'e' cannot be in an ad hoc subprocess."),
         (
-            element("adHocSubProcess", "x", content=tag("task", id="a")),
-            "The ad hoc subprocess 'x' is not supported yet.",
+            ad_hoc("x", task("a"), extensions=tag("zeebe:taskDefinition", type="agent")),
+            "The ad hoc subprocess 'x' is implemented by a job worker, which is not supported yet.",
+        ),
+        (
+            ad_hoc("x", task("a"), ordering="Sequential"),
+            "The ad hoc subprocess 'x' has 'Sequential' as its ordering; only 'Parallel' is supported yet.",
+        ),
+        (
+            ad_hoc("x", task("a"), results="all"),
+            "The ad hoc subprocess 'x' needs both an output collection and an output element, or neither.",
+        ),
+        (
+            ad_hoc("x", [task("a"), task("c"), parallel("join")], [task("b"), "join"]),
+            "The parallel gateway 'join' joins 'a' and 'b', which are activated separately: "
+            "put a parallel gateway before them.",
         ),
         (element("servicetask", "x"), "The servicetask 'x' is not supported yet."),
         (

@@ -3,6 +3,7 @@
 import json
 from math import inf
 
+from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
@@ -142,6 +143,9 @@ class Scenario:
         step = Step.CONTINUE if instance.is_compensating else Step.BEGIN
         if instance.parent and any(getattr(wait, "step", None) is step for wait in instance.parent.waits):
             is_runnable = False
+        if instance.element.behavior is Behavior.AD_HOC and instance.loop and not instance.loop.has_ended:
+            # It waits for a client to activate an element.
+            return True
         return is_definition or instance.children or instance.waits or instance.arrived_flows or not is_runnable
 
 

@@ -1,0 +1,238 @@
+"""Ad hoc subprocesses: activates their elements, collects the results, and decides when they complete.
+
+Each activation is a flow: a scope of its own for the element and those that follow it. The results so far, and whether
+the subprocess completes once it is empty, are kept as the progress of a loop without items. The variable with the
+results is only a copy, since a worker or a called process may send back an older value of it.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.core import variables as documents
+from flowplane_engine.core.catching import is_interrupted
+from flowplane_engine.core.conditions import holds
+from flowplane_engine.core.events import IncidentReason, LoopEnded, LoopItemCompleted, LoopStarted, Step
+from flowplane_engine.core.instances import NO_VARIABLES
+from flowplane_engine.core.limits import BYTES_FOR_EACH_FLOW, MAX_TOKENS_IN_A_SCOPE, check_room, require_room
+from flowplane_engine.core.mappings import describe
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.feel import encode_json
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from flowplane_engine.bpmn.graph import AdHoc, Element
+    from flowplane_engine.core.instances import ElementInstance, LoopProgress
+    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.feel import Context
+
+ELEMENTS_VARIABLE = "adHocSubProcessElements"
+
+
+class AdHocSubprocesses:
+    """The steps of ad hoc subprocesses and of their flows, and the command that activates elements."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+
+    # Steps ------------------------------------------------------------------------------------------------------------
+
+    def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
+        """Evaluate which elements to activate, and return an action that does so."""
+        # An operator who enters it from within has chosen the elements.
+        element_ids = [] if instance.entered_children else _settings(instance).element_ids.evaluate(context, "list")
+        if problem := _find_problem(instance, element_ids, len(element_ids)):
+            raise CannotContinue(IncidentReason.EVALUATION, problem)
+        variables = encode_json(list_own_variables(instance))
+        require_room(instance, variables)
+
+        def start() -> None:
+            self._progress(instance)
+            self._tokens.write(instance.key, variables)
+            for element_id in element_ids:
+                self._start_flow(instance, element_id, NO_VARIABLES)
+
+        return start
+
+    def _start_flow(self, instance: ElementInstance, element_id: str, variables: bytes) -> None:
+        tokens = self._tokens
+        assert instance.element.body is not None
+        tokens.written_bytes += BYTES_FOR_EACH_FLOW
+        flow = tokens.enter(instance, instance.element.body)
+        if variables != NO_VARIABLES:
+            tokens.write(flow.key, variables)
+        tokens.enter(flow, _settings(instance).elements[element_id])
+
+    def plan_flow(self, flow: ElementInstance, element: Element, context: Context) -> Callable[[], None] | None:
+        """Return an action that gives a flow its own variable for the result."""
+        name = _settings(flow).own_result_name
+        if not name or name in documents.split(flow.variables):
+            return None
+        return lambda: self._tokens.write(flow.key, encode_json({name: None}))
+
+    def collect(self, instance: ElementInstance, flow: ElementInstance) -> None:
+        """Add the result of a flow that is about to complete."""
+        tokens, settings = self._tokens, _settings(instance)
+        if not settings.results_name:
+            return
+        result = encode_json(settings.result.evaluate(tokens.context_of(flow)))
+        results = [*list_results(instance), msgspec.Raw(result)]
+        variables = encode_json({settings.results_name: results})
+        require_room(instance, variables)
+        self._progress(instance)
+        tokens.written_bytes += len(result)
+        tokens.emit(LoopItemCompleted(instance.key, len(results) - 1, result))
+        tokens.write(instance.key, variables)
+
+    def continue_after(self, parent: ElementInstance, completed: Element) -> None:
+        """Continue after an element has completed in an ad hoc subprocess, or in one of its flows."""
+        steps, has_condition = self._tokens.steps, _settings(parent).completion_condition is not None
+        # The completion condition comes first, so that nothing that it cancels can do another step.
+        if parent.element.behavior is Behavior.AD_HOC:
+            if completed is parent.element.body:
+                if not has_condition and not _has_flow(parent):
+                    self._complete_when_empty(parent)
+            elif completed.is_interrupting:
+                # An event subprocess has taken the place of everything else.
+                self._complete_when_empty(parent)
+            steps.appendleft((parent, Step.CONTINUE))
+        elif not parent.child_count:
+            steps.appendleft((parent, Step.FINISH))
+        elif has_condition:
+            assert parent.parent is not None
+            steps.appendleft((parent.parent, Step.CONTINUE))
+
+    def advance(self, instance: ElementInstance) -> None:
+        """Evaluate the completion condition, and finish if nothing is left to wait for."""
+        tokens, settings = self._tokens, _settings(instance)
+        if not _is_completing(instance):
+            condition = settings.completion_condition
+            if condition is None or is_interrupted(instance) or not holds(condition, tokens.context_of(instance)):
+                return
+            self._complete_when_empty(instance)
+            if settings.cancels_remaining:
+                self._cancel_children(instance)
+        if not instance.child_count:
+            tokens.steps.append((instance, Step.FINISH))
+
+    def _progress(self, instance: ElementInstance) -> LoopProgress:
+        """Return the progress. A flow that an operator has started can complete before the subprocess has begun."""
+        if instance.loop is None:
+            self._tokens.emit(LoopStarted(instance.key, b"[]"))
+        assert instance.loop is not None
+        return instance.loop
+
+    def _complete_when_empty(self, instance: ElementInstance) -> None:
+        if not self._progress(instance).has_ended:
+            self._tokens.emit(LoopEnded(instance.key))
+
+    def _cancel_children(self, instance: ElementInstance) -> None:
+        for child in instance.children:
+            self._tokens.terminate(child, ends_scope=True)
+
+    # The command ------------------------------------------------------------------------------------------------------
+
+    def activate(self, key: int, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool) -> None:
+        """Activate elements, each with its own variables, perhaps in place of all that is active.
+
+        Raises:
+            CommandRejected: one of them cannot be activated.
+        """
+        element_ids = [element_id for element_id, _ in elements]
+        instance = self._find_subprocess(key, set(element_ids))
+        flows = len(elements) + (0 if cancels_remaining else instance.child_count)
+        if problem := _find_problem(instance, element_ids, flows):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
+        _check_running(instance)
+        for _, variables in elements:
+            check_room(instance, variables)
+        if cancels_remaining:
+            self._cancel_children(instance)
+        for element_id, variables in elements:
+            self._start_flow(instance, element_id, variables)
+        if cancels_remaining and not elements:
+            assert instance.element.body is not None
+            self.continue_after(instance, instance.element.body)
+
+    def _find_subprocess(self, key: int, element_ids: set[str]) -> ElementInstance:
+        instance = None if key in self._state.processes else self._state.instances.get(key)
+        if instance is not None and _is_subprocess(instance):
+            return instance
+        if instance is None or not instance.is_process_instance:
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No active ad hoc subprocess has the key {key}.")
+        active = [it for it in instance.walk() if _is_subprocess(it) and it.process_instance is instance]
+        # With a single one, a wrong id gets the more helpful message.
+        found = active if len(active) == 1 else [it for it in active if _settings(it).elements.keys() >= element_ids]
+        if not found:
+            reason = f"The process instance {key} has no active ad hoc subprocess with these elements."
+            raise CommandRejected(RejectionCode.NOT_FOUND, reason)
+        if len(found) > 1:
+            keys = shorten(", ".join(str(it.key) for it in found), 500)
+            reason = f"The process instance {key} has {len(found):,} such ad hoc subprocesses. Use one's key: {keys}."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        return found[0]
+
+
+def list_results(instance: ElementInstance) -> list[msgspec.Raw]:
+    """Return the results of an ad hoc subprocess so far, in the order in which its flows completed."""
+    return [] if instance.loop is None else [msgspec.Raw(result) for result in instance.loop.results]
+
+
+def list_own_variables(instance: ElementInstance) -> dict[str, Any]:
+    """Return the variables that the engine keeps in an ad hoc subprocess."""
+    settings = _settings(instance)
+    variables: dict[str, Any] = {ELEMENTS_VARIABLE: msgspec.Raw(settings.description)}
+    if settings.results_name:
+        variables[settings.results_name] = list_results(instance)
+    return variables
+
+
+def _settings(instance: ElementInstance) -> AdHoc:
+    assert instance.element.ad_hoc is not None
+    return instance.element.ad_hoc
+
+
+def _is_subprocess(instance: ElementInstance) -> bool:
+    return instance.element.behavior is Behavior.AD_HOC and not instance.is_compensating
+
+
+def _is_completing(instance: ElementInstance) -> bool:
+    return instance.loop is not None and instance.loop.has_ended
+
+
+def _has_flow(instance: ElementInstance) -> bool:
+    child = instance.first_child
+    while child is not None and child.element is not instance.element.body:
+        child = child.next_sibling
+    return child is not None
+
+
+def _find_problem(instance: ElementInstance, element_ids: Sequence[Any], flows: int) -> str:
+    """Return why these elements cannot be activated, or "". `flows` would be active then."""
+    name = f"The ad hoc subprocess {instance.element.id!r}"
+    if flows > MAX_TOKENS_IN_A_SCOPE:
+        return f"{name} can have at most {MAX_TOKENS_IN_A_SCOPE:,} active elements."
+    elements = _settings(instance).elements
+    for element_id in element_ids:
+        if not isinstance(element_id, str) or element_id not in elements:
+            return f"{name} cannot activate {describe(element_id)}. Its elements: {shorten(', '.join(elements), 500)}."
+    return ""
+
+
+def _check_running(instance: ElementInstance) -> None:
+    if instance.loop is None:
+        reason = "has not begun yet. If it has an incident, resolve that first"
+    elif is_interrupted(instance):
+        reason = "was interrupted by an event subprocess"
+    elif _is_completing(instance) and _settings(instance).completion_condition is not None:
+        reason = "has met its completion condition"
+    else:
+        return
+    raise CommandRejected(RejectionCode.INVALID_STATE, f"The ad hoc subprocess {instance.element.id!r} {reason}.")
