@@ -18,14 +18,20 @@ from flowplane_engine.core.catching import is_interrupted
 from flowplane_engine.core.conditions import holds
 from flowplane_engine.core.events import IncidentReason, LoopEnded, LoopItemCompleted, LoopStarted, Step
 from flowplane_engine.core.instances import NO_VARIABLES
-from flowplane_engine.core.limits import BYTES_FOR_EACH_FLOW, MAX_TOKENS_IN_A_SCOPE, check_room, require_room
+from flowplane_engine.core.limits import (
+    BYTES_FOR_EACH_FLOW,
+    MAX_TOKENS_IN_A_SCOPE,
+    MAX_WRITTEN_BYTES,
+    check_room,
+    require_room,
+)
 from flowplane_engine.core.mappings import describe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import encode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from flowplane_engine.bpmn.graph import AdHoc, Element
     from flowplane_engine.core.instances import ElementInstance, LoopProgress
@@ -50,7 +56,7 @@ class AdHocSubprocesses:
         element_ids = [] if instance.entered_children else _settings(instance).element_ids.evaluate(context, "list")
         if problem := _find_problem(instance, element_ids, len(element_ids)):
             raise CannotContinue(IncidentReason.EVALUATION, problem)
-        variables = encode_json(list_own_variables(instance))
+        variables = _encode_own_variables(instance, _settings(instance))
         require_room(instance, variables)
 
         def start() -> None:
@@ -185,13 +191,33 @@ def list_results(instance: ElementInstance) -> list[msgspec.Raw]:
     return [] if instance.loop is None else [msgspec.Raw(result) for result in instance.loop.results]
 
 
-def list_own_variables(instance: ElementInstance) -> dict[str, Any]:
+def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) -> list[tuple[int, bytes]]:
+    """Return the key and the new variables of each ad hoc subprocess whose migration changes them.
+
+    Raises:
+        CommandRejected: they are too large for one command.
+    """
+    writes, size = [], 0
+    for instance, target in targets:
+        if target.ad_hoc is None or instance.loop is None:
+            continue
+        old, new = _settings(instance), target.ad_hoc
+        if (old.description, old.results_name) != (new.description, new.results_name):
+            variables = _encode_own_variables(instance, new)
+            writes.append((instance.key, variables))
+            size += len(variables)
+            if size > MAX_WRITTEN_BYTES:
+                reason = f"The migration changes too many variables of {target.id!r}. Try again when fewer are active."
+                raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+    return writes
+
+
+def _encode_own_variables(instance: ElementInstance, settings: AdHoc) -> bytes:
     """Return the variables that the engine keeps in an ad hoc subprocess."""
-    settings = _settings(instance)
     variables: dict[str, Any] = {ELEMENTS_VARIABLE: msgspec.Raw(settings.description)}
     if settings.results_name:
         variables[settings.results_name] = list_results(instance)
-    return variables
+    return encode_json(variables)
 
 
 def _settings(instance: ElementInstance) -> AdHoc:

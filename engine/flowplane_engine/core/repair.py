@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.core.ad_hoc import list_own_variables
+from flowplane_engine.core.ad_hoc import plan_migrated_variables
 from flowplane_engine.core.catching import is_event_subprocess, is_interrupted
 from flowplane_engine.core.events import (
     ConditionSubscribed,
@@ -30,7 +30,7 @@ from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTE
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.variables import scopes_of
-from flowplane_engine.feel import EvaluationError, encode_json
+from flowplane_engine.feel import EvaluationError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -210,6 +210,7 @@ class Repair:
             descendant for descendant in process_instance.walk() if descendant.process_instance is process_instance
         ]
         plans = [self._plan_move(instance, process, element_ids) for instance in moving]
+        writes = plan_migrated_variables((instance, target) for instance, target, _ in plans)
         if process_instance.correlation_key:
             self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
         for instance, target, waits in plans:
@@ -223,9 +224,8 @@ class Repair:
                 if _identify_condition(wait, {}) in checked:
                     # A second check would trigger a non-interrupting event again.
                     del self._tokens.changes.unchecked[wait.key]
-        for instance in moving:
-            if instance.element.behavior is Behavior.AD_HOC and instance.loop is not None:
-                self._tokens.write(instance.key, encode_json(list_own_variables(instance)))
+        for key, variables in writes:
+            self._tokens.write(key, variables)
 
     def _plan_move(
         self, instance: ElementInstance, process: Process, element_ids: Mapping[str, str]

@@ -293,6 +293,17 @@ def test_a_migration_keeps_flows_and_results_and_offers_new_elements():
     assert scenario.variables(key)["renamed"] == [1, 2, 2]
 
 
+def test_a_migration_that_would_write_too_much_changes_nothing():
+    scenario, key = begin(model(active="=[]", loop=loop("=for i in 1..20 return i")))
+    documented = [task("a", content=tag("documentation", "x" * 500_000))]
+    changed = model(documented, active="=[]", loop=loop("=[]"))
+    (deployed,) = scenario.do(scenario.engine.deploy, [("model.bpmn", changed)])
+    before = scenario.engine.snapshot()
+    with pytest.raises(CommandRejected, match="too many variables"):
+        scenario.do(scenario.engine.migrate_instance, key, deployed.model.key, {})
+    assert scenario.engine.snapshot() == before
+
+
 def test_a_deployment_needs_format_4():
     scenario = Scenario()
     with pytest.raises(CommandRejected, match=r"need release 1\.3\.0"):
