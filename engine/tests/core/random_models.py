@@ -1,10 +1,14 @@
 """Generates random processes that can always finish, whatever happens to their activities."""
 
+import json
+
 from tests.bpmn.build import (
+    ad_hoc,
     boundary,
     call,
     catch,
     compensation,
+    condition,
     end,
     error,
     escalation,
@@ -31,8 +35,9 @@ from tests.bpmn.build import (
 
 VARIABLES = {"key": "k-1", "yes": True, "no": False, "many": [1, 2, 3]}
 CALLED = process(start(), service_task("ask", "work"), catch("rest", timer("PT3S")), end(), process_id="called")
-BASIC_RULES = ("task", "wait", "fork", "choice", "selection", "scope", "repetition", "called_process")
-ALL_RULES = (*BASIC_RULES, "guarded", "interruptible", "race", "undone", "terminated", "failing", "escalated")
+BASIC_RULES = ("task", "wait", "fork", "choice", "selection", "scope", "repetition", "called_process", "improvised")
+INTERRUPTING_RULES = ("guarded", "interruptible", "race", "undone", "terminated", "failing", "escalated", "cut_short")
+ALL_RULES = (*BASIC_RULES, *INTERRUPTING_RULES)
 
 
 class RandomModel:
@@ -84,10 +89,10 @@ class RandomModel:
         return [service_task(self.name("task"), "work")]
 
     def wait(self, depth):
-        kind = self.random.randrange(4)
+        kind = self.random.randrange(5)
         if kind == 0:
             return [receive_task(self.name("receive"), message("news", "=key"))]
-        event = [timer("PT2S"), message("news", "=key"), signal("alarm")][kind - 1]
+        event = [timer("PT2S"), message("news", "=key"), signal("alarm"), condition("=open")][kind - 1]
         return [catch(self.name("wait"), event)]
 
     def fork(self, depth):
@@ -135,11 +140,26 @@ class RandomModel:
         self.jobs += self.factor
         return [call(self.name("call"), "called")]
 
+    def improvised(self, depth, *others, **options):
+        """Run the first flow of an ad hoc subprocess once or twice, and the others up to twice."""
+        outer, self.side_paths = self.side_paths, []
+        factor, flows, chosen = self.factor, [], []
+        self.side_paths.append([service_task(self.name("spare"), "work")])
+        for _ in range(self.random.randint(1, 3)):
+            times = self.random.randint(0 if flows else 1, 2)
+            self.factor = factor * times
+            flows.append(self.parts(depth))
+            chosen += [flows[-1][0].id] * times
+        content, self.side_paths, self.factor = [*flows, *self.side_paths, *others], outer, factor
+        options |= self.random.choice([{}, {"results": "outcomes", "result": "=outcome"}])
+        return [ad_hoc(self.name("improvise"), *content, active=f"={json.dumps(chosen)}", **options)]
+
     # What interrupts: in a subprocess of its own, so that no join waits for a token that is gone ---------------------
 
     def random_events(self):
         """Return events with whether they interrupt."""
         events = [timer("PT2S"), message("surprise", "=key"), signal("surprise"), escalation("E")]
+        events += [condition("=new > 3", events=self.random.choice([None, "update"])), condition("=done or news = 1")]
         chosen = self.random.sample(events, self.random.randint(1, 2))
         return [(event, self.random.random() < 0.5) for event in chosen] + [(error("E"), True)]
 
@@ -157,16 +177,24 @@ class RandomModel:
         return [subprocess(self.name("scope"), *path)]
 
     def interruptible(self, depth):
-        content = self.scope_content(depth)
+        return [subprocess(self.name("scope"), *self.scope_content(depth), *self.event_subprocesses())]
+
+    def event_subprocesses(self):
+        content = []
         for event, interrupting in self.random_events():
             first = start(self.name("start"), event, interrupting)
             reaction = service_task(self.name("react"), "work")
             content.append([event_subprocess(self.name("events"), first, reaction, end(self.name("end")))])
-        return [subprocess(self.name("scope"), *content)]
+        return content
+
+    def cut_short(self, depth):
+        until = self.random.choice([None, "=done or open", "=true"])
+        cancels = self.random.random() < 0.5
+        return self.improvised(depth, *self.event_subprocesses(), until=until, cancelRemainingInstances=cancels)
 
     def race(self, depth):
         gateway, merge = event_gateway(self.name("race")), exclusive(self.name("merge"))
-        late = catch(self.name("late"), timer("PT2S"))
+        late = catch(self.name("late"), self.random.choice([timer("PT2S"), condition("=new > 3")]))
         self.side_paths.append([gateway.id, late, *self.parts(depth), merge.id])
         return [gateway, catch(self.name("early"), message("news", "=key")), merge]
 

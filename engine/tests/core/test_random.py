@@ -1,11 +1,19 @@
 """Random processes and commands: whatever happens, nothing is lost, doubled or stuck. A failure names its seed."""
 
 import os
+from contextlib import suppress
 from random import Random
 
 import pytest
+from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.instances import Incident, Job, MessageSubscription, SignalSubscription
+from flowplane_engine.core.instances import (
+    ConditionSubscription,
+    Incident,
+    Job,
+    MessageSubscription,
+    SignalSubscription,
+)
 from flowplane_engine.core.repair import Activation, Modification
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
@@ -23,8 +31,13 @@ def run_to_completion(scenario):
     """Do what workers, senders, operators and time would do; return the number of jobs."""
     jobs = 0
     for _ in range(300):
-        if not scenario.engine.state.waits:
+        if not scenario.active():
             return jobs
+        for idle in find_ad_hoc_subprocesses(scenario):
+            if not idle.child_count and idle.element.ad_hoc.completion_condition:
+                scenario.do(scenario.engine.set_variables, idle.key, b'{"open":true}', is_local=True)
+                with suppress(CommandRejected):
+                    scenario.do(scenario.engine.activate_ad_hoc_elements, idle.key, [], cancels_remaining=True)
         scenario.wait(5)
         for wait in list(scenario.engine.state.waits.values()):
             if wait.key not in scenario.engine.state.waits:
@@ -39,7 +52,13 @@ def run_to_completion(scenario):
                     scenario.publish("news", "k-1")
                 case SignalSubscription(name="alarm"):
                     scenario.signal("alarm")
+                case ConditionSubscription() if wait.element is wait.owner.element:
+                    scenario.do(scenario.engine.set_variables, wait.owner.key, b'{"open":true}', is_local=True)
     raise AssertionError(f"these do not end: {scenario.active()}")
+
+
+def find_ad_hoc_subprocesses(scenario):
+    return [it for it in scenario.engine.state.instances.values() if it.element.behavior is Behavior.AD_HOC]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -91,7 +110,9 @@ def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
 def disturb(scenario, random, wait):
     """Apply a random action to a wait. Return whether a join may now wait for a token that was removed."""
     engine = scenario.engine
-    match random.choice(["time", "node", "migrate", "end", "repeat", "variables", "nonsense", *["event"] * 5]):
+    match random.choice(
+        ["time", "node", "migrate", "end", "repeat", "variables", "improvise", "nonsense", *["event"] * 5]
+    ):
         case "time":
             scenario.wait(1)
         case "node":
@@ -102,7 +123,10 @@ def disturb(scenario, random, wait):
             (deployed,) = scenario.do(engine.deploy, [("model.bpmn", changed)])
             scenario.do(engine.migrate_instance, scenario.root(wait.owner).key, deployed.model.key, {})
         case "variables":
-            scenario.do(engine.set_variables, wait.owner.key, b'{"own":2,"new":3}', is_local=random.random() < 0.5)
+            variables = b'{"own":2,"new":%d}' % random.randrange(2, 7)
+            scenario.do(engine.set_variables, wait.owner.key, variables, is_local=random.random() < 0.5)
+        case "improvise" if subprocesses := find_ad_hoc_subprocesses(scenario):
+            improvise(scenario, random, random.choice(subprocesses))
         case "nonsense":
             expect_no_change(scenario, random, wait)
         case "end" if not wait.owner.is_process_instance:
@@ -112,6 +136,15 @@ def disturb(scenario, random, wait):
         case _:
             react(scenario, random, wait)
     return False
+
+
+def improvise(scenario, random, subprocess):
+    """Activate elements of an ad hoc subprocess; that is refused unless it is running."""
+    firsts = [it.id for it in subprocess.element.ad_hoc.elements.values() if not it.incoming]
+    elements = [(it, b'{"new":4}') for it in random.choices(firsts, k=random.randrange(3))]
+    with suppress(CommandRejected):
+        activate = scenario.engine.activate_ad_hoc_elements
+        scenario.do(activate, subprocess.key, elements, cancels_remaining=random.random() < 0.3)
 
 
 def modify(scenario, wait, activations):
@@ -135,6 +168,8 @@ def react(scenario, random, wait):
             scenario.publish(wait.name, wait.correlation_key, {"news": 1}, ttl=random.choice([0, 5]))
         case SignalSubscription():
             scenario.signal(wait.name, {"alarm": 1})
+        case ConditionSubscription():
+            scenario.do(engine.set_variables, wait.owner.key, b'{"open":true,"new":7}', is_local=True)
         case Job(is_blocked=False):
             scenario.take("work", 100)
             match random.randrange(6):
@@ -163,6 +198,8 @@ def expect_no_change(scenario, random, wait):
                 Modification([Activation("unknown")], [wait.owner.key]),
             ),
             (engine.migrate_instance, scenario.root(wait.owner).key, engine.state.latest["called"].key, {}),
+            (engine.activate_ad_hoc_elements, scenario.root(wait.owner).key, [("unknown", b"{}")]),
+            (engine.evaluate_conditions, b"{}", wait.key),
             (engine.update_job_retries, wait.key, 0),
         ]
     )
