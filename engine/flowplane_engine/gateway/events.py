@@ -1,4 +1,4 @@
-"""Calls for messages and signals."""
+"""Calls for messages, signals and conditions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,13 @@ from flowplane_engine.gateway.arguments import (
     limit_duration,
     read_variables,
 )
-from flowplane_engine.gateway.own_protocol import MessageCorrelation, Receivers, VariablesFor
+from flowplane_engine.gateway.own_protocol import (
+    ConditionEvaluation,
+    MessageCorrelation,
+    Receivers,
+    StartedInstances,
+    VariablesFor,
+)
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rpc import RpcStatus
 
@@ -60,3 +66,9 @@ class EventCalls:
         variables = read_variables(request.variables)
         key = await self._partition.submit(self._partition.engine.broadcast_signal, request.signalName, variables)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
+
+    async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:
+        """Start the processes whose conditional start events hold for these variables."""
+        engine = self._partition.engine
+        instances = await self._partition.submit(engine.evaluate_conditions, request.variables, request.process_key)
+        return StartedInstances([(instance.element.process.key, instance.key) for instance in instances])

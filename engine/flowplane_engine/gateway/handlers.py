@@ -60,4 +60,6 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ApplyModification": instances.apply,
         "CorrelateMessage": events.correlate_message,
         "DeliverMessage": events.deliver_message,
+        "EvaluateConditions": events.evaluate_conditions,
+        "ActivateAdHocElements": instances.activate_ad_hoc_elements,
     }

@@ -17,7 +17,7 @@ from flowplane_engine.gateway.arguments import (
     read_variables,
     refuse_later_field,
 )
-from flowplane_engine.gateway.own_protocol import Done, InstanceModification
+from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, InstanceModification
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
@@ -123,6 +123,14 @@ class InstanceCalls:
     async def apply(self, request: InstanceModification) -> Done:
         """Modify an instance in any of the ways that REST offers."""
         await self._partition.submit(self._partition.engine.modify_instance, request.key, request.modification)
+        return Done()
+
+    async def activate_ad_hoc_elements(self, request: AdHocActivation) -> Done:
+        """Activate elements of an ad hoc subprocess."""
+        command = self._partition.engine.activate_ad_hoc_elements
+        await self._partition.submit(
+            command, request.key, request.elements, cancels_remaining=request.cancels_remaining
+        )
         return Done()
 
     async def migrate(self, request: gateway.MigrateProcessInstanceRequest) -> gateway.MigrateProcessInstanceResponse:

@@ -101,6 +101,27 @@ class Receivers(OwnMessage):
     remote_subscriptions: list[list[int]] = []
 
 
+class ConditionEvaluation(OwnMessage):
+    """Variables for the conditional start events of one process version, or of all latest ones with the key 0."""
+
+    process_key: int
+    variables: bytes
+
+
+class StartedInstances(OwnMessage):
+    """The keys of each instance's process version and of the instance."""
+
+    keys: list[tuple[int, int]]
+
+
+class AdHocActivation(OwnMessage):
+    """Elements of an ad hoc subprocess, each with its variables."""
+
+    key: int
+    elements: list[tuple[str, bytes]]
+    cancels_remaining: bool
+
+
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "GetProcessXml": (Lookup, Found),
@@ -115,4 +136,6 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "ApplyModification": (InstanceModification, Done),
     "CorrelateMessage": (MessageCorrelation, Receivers),
     "DeliverMessage": (VariablesFor, Receivers),
+    "EvaluateConditions": (ConditionEvaluation, StartedInstances),
+    "ActivateAdHocElements": (AdHocActivation, Done),
 }

@@ -31,7 +31,7 @@ _KEY_FIELDS: Final = {
     "UpdateJobTimeout": "jobKey",
     **dict.fromkeys(("GetProcessXml", "GetStartForm", "GetForm", "ApplyModification", "DeliverMessage"), "key"),
     **dict.fromkeys(("GetUserTask", "GetUserTaskForm", "SearchUserTaskVariables"), "key"),
-    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask"), "key"),
+    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask", "ActivateAdHocElements"), "key"),
 }
 
 
@@ -54,6 +54,7 @@ class Router:
             "CreateProcessInstanceWithResult": self._choose_next,
             "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
+            "EvaluateConditions": self._choose_next,
             "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
             "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, len(self._node.replicas)),
             "SearchUserTasks": lambda request: request.partition,

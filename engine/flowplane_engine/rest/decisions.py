@@ -6,13 +6,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.rest.bodies import BodyWithVariables, Int64
+from flowplane_engine.rest.bodies import NO_KEY, BodyWithVariables, Int64
 
 if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestRequest, RestRoutes
-
-# An evaluation is not stored, so it has no key.
-_NO_KEY: Final = "0"
 
 
 class _DecisionBody(BodyWithVariables):
@@ -32,8 +29,8 @@ async def _evaluate(request: RestRequest) -> dict[str, Any]:
         "decisionRequirementsKey": str(result.decisionRequirementsKey),
         "failedDecisionDefinitionId": result.failedDecisionId or None,
         "failureMessage": result.failureMessage or None,
-        "decisionEvaluationKey": _NO_KEY,
-        "decisionInstanceKey": _NO_KEY,
+        "decisionEvaluationKey": NO_KEY,
+        "decisionInstanceKey": NO_KEY,
         "evaluatedDecisions": [
             _describe_step(step, number) for number, step in enumerate(result.evaluatedDecisions, 1)
         ],
@@ -55,7 +52,7 @@ def _describe_step(step: gateway.EvaluatedDecision, number: int) -> dict[str, An
     return {
         **_describe_decision(step),
         "decisionDefinitionType": step.decisionType,
-        "decisionEvaluationInstanceKey": f"{_NO_KEY}-{number}",
+        "decisionEvaluationInstanceKey": f"{NO_KEY}-{number}",
         "evaluatedInputs": [
             {"inputId": it.inputId, "inputName": it.inputName, "inputValue": it.inputValue}
             for it in step.evaluatedInputs

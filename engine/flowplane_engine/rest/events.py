@@ -1,13 +1,19 @@
-"""Messages and signals."""
+"""Messages, signals and conditions."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
-from flowplane_engine.gateway.own_protocol import MessageCorrelation, Receivers, VariablesFor
+from flowplane_engine.gateway.own_protocol import (
+    ConditionEvaluation,
+    MessageCorrelation,
+    Receivers,
+    StartedInstances,
+    VariablesFor,
+)
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.rest.bodies import BodyWithVariables, Int64
+from flowplane_engine.rest.bodies import NO_KEY, BodyWithVariables, Int64
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -26,6 +32,10 @@ class _PublicationBody(_MessageBody):
 
 class _SignalBody(BodyWithVariables):
     signal_name: str
+
+
+class _ConditionsBody(BodyWithVariables):
+    process_definition_key: Int64 = 0
 
 
 async def _publish(request: RestRequest) -> dict[str, Any]:
@@ -71,8 +81,19 @@ async def _broadcast(request: RestRequest) -> dict[str, Any]:
     return {"signalKey": str((await request.call("BroadcastSignal", signal)).key), "tenantId": DEFAULT_TENANT}
 
 
+async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_ConditionsBody)
+    evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.document)
+    started: StartedInstances = await request.call("EvaluateConditions", evaluation)
+    instances = [
+        {"processDefinitionKey": str(process), "processInstanceKey": str(key)} for process, key in started.keys
+    ]
+    return {"conditionalEvaluationKey": NO_KEY, "processInstances": instances, "tenantId": DEFAULT_TENANT}
+
+
 ROUTES: Final[RestRoutes] = {
     "POST /messages/publication": _publish,
     "POST /messages/correlation": _correlate,
     "POST /signals/broadcast": _broadcast,
+    "POST /conditionals/evaluation": _evaluate_conditions,
 }

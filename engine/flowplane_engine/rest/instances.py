@@ -1,4 +1,4 @@
-"""Starts and cancels process instances, sets their variables, and resolves their incidents."""
+"""Starts, steers and cancels process instances."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.own_protocol import AdHocActivation
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
+from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -35,6 +36,16 @@ class _CreationBody(BodyWithVariables):
 
 class _VariablesBody(BodyWithVariables):
     local: bool = False
+
+
+class _AdHocElement(Part):
+    element_id: str
+    variables: msgspec.Raw = EMPTY
+
+
+class _AdHocBody(Body):
+    elements: list[_AdHocElement]
+    cancel_remaining_instances: bool = False
 
 
 async def _create(request: RestRequest) -> dict[str, Any]:
@@ -88,9 +99,16 @@ async def _resolve_incident(request: RestRequest) -> None:
     await request.call("ResolveIncident", gateway.ResolveIncidentRequest(incidentKey=request.key))
 
 
+async def _activate_ad_hoc_elements(request: RestRequest) -> None:
+    body = request.read(_AdHocBody)
+    elements = [(element.element_id, to_document(element.variables)) for element in body.elements]
+    await request.call("ActivateAdHocElements", AdHocActivation(request.key, elements, body.cancel_remaining_instances))
+
+
 ROUTES: Final[RestRoutes] = {
     "POST /process-instances": _create,
     "POST /process-instances/{key}/cancellation": _cancel,
     "PUT /element-instances/{key}/variables": _set_variables,
+    "POST /element-instances/ad-hoc-activities/{key}/activation": _activate_ad_hoc_elements,
     "POST /incidents/{key}/resolution": _resolve_incident,
 }

@@ -7,7 +7,20 @@ import camunda_orchestration_sdk as sdk
 import pytest
 from camunda_orchestration_sdk import errors, models
 from flowplane_engine import __version__
-from tests.bpmn.build import boundary, catch, end, error, message, process, service_task, signal, start, user_task
+from tests.bpmn.build import (
+    ad_hoc,
+    boundary,
+    catch,
+    condition,
+    end,
+    error,
+    message,
+    process,
+    service_task,
+    signal,
+    start,
+    user_task,
+)
 from tests.dmn.build import DISCOUNT
 
 
@@ -179,3 +192,25 @@ def test_a_task_list_finds_claims_shows_and_completes_a_task(client, deploy):
     client.complete_user_task(key, data=models.UserTaskCompletionRequest.from_dict({"variables": {"answer": "yes"}}))
 
     assert take_job(client, "sdk-answered").variables.to_dict() == {"total": 12, "answer": "yes"}
+
+
+def test_a_condition_starts_an_instance_whose_ad_hoc_elements_a_client_chooses(client, tmp_path):
+    tools = ad_hoc("tools", [service_task("search", "sdk-search")], [service_task("write", "sdk-write")])
+    path = start("hot", condition("=sdkDegrees > 30")), tools, service_task("after", "sdk-after")
+    (file := tmp_path / "hot.bpmn").write_bytes(process(*path, process_id="sdk-hot"))
+    client.deploy_resources_from_files([file])
+
+    def evaluate(degrees):
+        instruction = models.ConditionalEvaluationInstruction.from_dict({"variables": {"sdkDegrees": degrees}})
+        return client.evaluate_conditionals(data=instruction).process_instances
+
+    assert evaluate(30) == []
+    (started,) = evaluate(31)
+    choice = {"elements": [{"elementId": "write", "variables": {"to": "ada"}}]}
+    instruction = models.AdHocSubProcessActivateActivitiesInstruction.from_dict(choice)
+    client.activate_ad_hoc_sub_process_activities(started.process_instance_key, data=instruction)
+
+    job = take_job(client, "sdk-write")
+    assert job.variables["to"] == "ada"
+    client.complete_job(job.job_key, data=models.JobCompletionRequest())
+    assert take_job(client, "sdk-after").process_instance_key == started.process_instance_key

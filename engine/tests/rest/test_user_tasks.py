@@ -4,6 +4,7 @@ import json
 
 import pytest
 from tests.bpmn.build import call, end, process, service_task, start, subprocess, tag, user_task
+from tests.node.process import ROOT
 from tests.rest.client import assert_refused
 
 APPROVE = user_task(
@@ -140,3 +141,13 @@ def test_a_task_sees_the_innermost_variable_of_each_name(rest):
     assert [(it["name"], it["value"]) for it in found] == [("total", '{"net":[1,2]}'), ("who", '"inner"')]
     assert (found[0]["scopeKey"], task["rootProcessInstanceKey"]) == (task["processInstanceKey"], root)
     assert [it["name"] for it in rest.post(path, filter={"name": {"$like": "w*"}})["items"]] == ["who"]
+
+
+def test_the_example_of_the_manual(rest):
+    rest.deploy(*((file.name, file.read_bytes()) for file in (ROOT.parent / "examples" / "approval").iterdir()))
+    rest.start("approval", amount=1200)
+
+    (task,) = rest.find_tasks(candidateGroup="finance")
+
+    assert (task["priority"], task["dueDate"] > task["creationDate"]) == (80, True)
+    assert rest.get(f"user-tasks/{task['userTaskKey']}/form")["formId"] == "approval"
