@@ -89,12 +89,10 @@ class AdHocSubprocesses:
         if not settings.results_name:
             return
         result = encode_json(settings.result.evaluate(tokens.context_of(flow)))
-        results = [*list_results(instance), msgspec.Raw(result)]
-        variables = encode_json({settings.results_name: results})
+        variables = encode_json({settings.results_name: list_results(instance, result)})
         require_room(instance, variables)
-        self._progress(instance)
         tokens.written_bytes += len(result)
-        tokens.emit(LoopItemCompleted(instance.key, len(results) - 1, result))
+        tokens.emit(LoopItemCompleted(instance.key, len(self._progress(instance).results), result))
         tokens.write(instance.key, variables)
 
     def continue_after(self, parent: ElementInstance, completed: Element) -> None:
@@ -186,9 +184,10 @@ class AdHocSubprocesses:
         return found[0]
 
 
-def list_results(instance: ElementInstance) -> list[msgspec.Raw]:
-    """Return the results of an ad hoc subprocess so far, in the order in which its flows completed."""
-    return [] if instance.loop is None else [msgspec.Raw(result) for result in instance.loop.results]
+def list_results(instance: ElementInstance, *new: bytes) -> msgspec.Raw:
+    """Return the JSON list of an ad hoc subprocess's results so far, in order of completion, and then the new ones."""
+    results = [] if instance.loop is None else instance.loop.results
+    return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
 
 
 def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) -> list[tuple[int, bytes]]:
