@@ -44,8 +44,9 @@ from flowplane_engine.core.instances import (
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
 from flowplane_engine.core.messages import Correlation, MessageBroker
+from flowplane_engine.core.migration import Migrator
+from flowplane_engine.core.modification import Modification, Modifier, check_can_end, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.repair import Modification, Repair, check_can_end, find_element_instance
 from flowplane_engine.core.snapshot import load_state, save_state
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
@@ -102,7 +103,8 @@ class Engine:
         self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher)
-        self._repair = Repair(self._tokens, self._catcher)
+        self._modifier = Modifier(self._tokens)
+        self._migrator = Migrator(self._tokens, self._catcher)
         self._sizes = InstanceSizes(self.state.instances)
         self._failed_request: tuple[int, int] | None = None
 
@@ -323,14 +325,14 @@ class Engine:
                 f"The process {process.id!r} has no start event without a trigger: "
                 "a message, timer, signal or condition starts it.",
             )
-        paths = [self._repair.find_path(process.root, element_id) for element_id in start_at]
+        paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
         instance = self._tokens.start(process, variables)
         if paths:
             self._tokens.steps.append((instance, Step.BEGIN))
         else:
             self._tokens.begin(instance)
         for path in paths:
-            self._repair.enter_path(instance, path)
+            self._modifier.enter_path(instance, path)
         self._execution.run()
         return instance
 
@@ -361,13 +363,13 @@ class Engine:
 
     def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
-        self._repair.modify(self._find_process_instance(key), modification)
+        self._modifier.modify(self._find_process_instance(key), modification)
         self._execution.run()
 
     def migrate_instance(self, key: int, target_process_key: int, element_ids: Mapping[str, str]) -> None:
         """Migrate to another process version; `element_ids` maps elements that have another id there."""
         instance = self._find_process_instance(key)
-        self._repair.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
+        self._migrator.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
         self._execution.run()
 
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> None:

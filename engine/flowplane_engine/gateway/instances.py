@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import ElementInstance, Incident
-from flowplane_engine.core.repair import Activation, Modification
+from flowplane_engine.core.modification import Activation, Modification
 from flowplane_engine.core.variables import select
 from flowplane_engine.gateway.arguments import (
     DEFAULT_TENANT,

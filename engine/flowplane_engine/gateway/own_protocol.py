@@ -9,7 +9,7 @@ from typing import Any, Final, Self
 
 import msgspec
 
-from flowplane_engine.core.repair import Modification
+from flowplane_engine.core.modification import Modification
 from flowplane_engine.gateway.search import Search
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 import msgspec
 
-from flowplane_engine.core.repair import Activation, Modification, Move
+from flowplane_engine.core.modification import Activation, Modification, Move
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.own_protocol import InstanceModification
 from flowplane_engine.gateway.protocol import gateway

@@ -7,7 +7,7 @@ from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
-from flowplane_engine.core.repair import Activation, Modification
+from flowplane_engine.core.modification import Activation, Modification
 
 NOON = 1_800_000_000_000
 

@@ -5,7 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
 from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE
-from flowplane_engine.core.repair import Activation, Modification, Move
+from flowplane_engine.core.modification import Activation, Modification, Move
 from tests.bpmn.build import (
     ad_hoc,
     boundary,

@@ -1,6 +1,6 @@
 """Compensation: what has completed is undone, the last activity first."""
 
-from flowplane_engine.core.repair import Modification
+from flowplane_engine.core.modification import Modification
 from tests.bpmn.build import (
     boundary,
     compensation,

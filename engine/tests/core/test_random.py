@@ -14,7 +14,7 @@ from flowplane_engine.core.instances import (
     MessageSubscription,
     SignalSubscription,
 )
-from flowplane_engine.core.repair import Activation, Modification
+from flowplane_engine.core.modification import Activation, Modification
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
 

@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from flowplane_engine.core.repair import Activation, Modification, Move
+from flowplane_engine.core.modification import Activation, Modification, Move
 from tests.bpmn.build import (
     boundary,
     call,
