@@ -11,13 +11,28 @@ import tempfile
 from pathlib import Path
 
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import catch, end, message, process, receive_task, service_task, signal, start, timer
+from tests.bpmn.build import (
+    ad_hoc,
+    boundary,
+    catch,
+    condition,
+    end,
+    message,
+    process,
+    receive_task,
+    service_task,
+    signal,
+    start,
+    timer,
+    user_task,
+)
 from tests.cluster.nodes import Cluster
 from tests.dmn.build import DISCOUNT, decision_task
 from tests.node.process import ROOT, NodeProcess
+from tests.rest.client import Rest
 
 # The commit that first wrote each data format. docs/engine.md has the same list.
-FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f"}
+FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
@@ -34,6 +49,11 @@ MODELS = (
     process(start(), catch("sleep", timer("P36500D")), end(), process_id="sleeper"),
 )
 DECIDING = process(start(), decision_task("rate", "discount"), end(), process_id="deciding")
+TOOLS = ad_hoc("tools", [user_task("ask", native=True)], active='=["ask", "ask"]', results="all", result="=answer")
+ASKING = process(
+    start(), TOOLS, service_task("tell"), [boundary("enough", "tools", condition("=stop")), service_task("stopped")],
+    process_id="asking",
+)  # fmt: skip
 
 
 def archive_of(version):
@@ -69,7 +89,7 @@ def leave_orders(node):
                 node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
 
 
-def assert_orders_finish(client):
+def assert_orders_finish(client, other_instances=0):
     """Take every order through its remaining waits."""
     for number in ORDERS:
         client.publish("confirmed", f"order-{number}", {"confirmed": number}, message_id="once")
@@ -85,7 +105,7 @@ def assert_orders_finish(client):
     client.wait_until(are_all_shipped)
     expected = [{"order": f"order-{number}", "confirmed": number, "insured": number} for number in ORDERS]
     assert sorted(shipped.values(), key=lambda variables: variables["confirmed"]) == expected
-    assert client.count_instances() == len(ORDERS) + 2
+    assert client.count_instances() == len(ORDERS) + 2 + other_instances
     # The same files keep their versions.
     assert [deployed.process.version for deployed in client.deploy(*MODELS).deployments] == [1, 1]
 
@@ -99,6 +119,26 @@ def decide(client, total):
     return json.loads(client.call("CreateProcessInstanceWithResult", request).variables)["result"]
 
 
+def leave_questions(node):
+    """Leave two instances that each have one answer, an assigned task, and a condition."""
+    with Rest(node.port) as rest:
+        rest.deploy(ASKING)
+        for _ in range(2):
+            assert node.request("/snapshot", "POST")[0] == 200
+            first, second = (it["userTaskKey"] for it in rest.find_tasks(processInstanceKey=rest.start("asking")))
+            rest.post(f"user-tasks/{first}/completion", variables={"answer": 1})
+            rest.post(f"user-tasks/{second}/assignment", assignee="ada")
+
+
+def assert_questions_finish(node):
+    with Rest(node.port) as rest:
+        answered, stopped = rest.find_tasks(assignee="ada")
+        rest.post(f"user-tasks/{answered['userTaskKey']}/completion", variables={"answer": 2})
+        rest.send("PUT", f"element-instances/{stopped['processInstanceKey']}/variables", variables={"stop": True})
+        assert [job["variables"]["all"] for job in rest.take_jobs("tell")] == [[1, 2]]
+        assert len(rest.take_jobs("stopped")) == 1
+
+
 def record(version, folder):
     (data := folder / "data").mkdir()
     program = check_out(FIRST_COMMITS[version], folder)
@@ -107,6 +147,8 @@ def record(version, folder):
             if version == 3:
                 node.deploy(DISCOUNT, DECIDING)
             leave_orders(node)
+            if version == 4:
+                leave_questions(node)
             servers = [node.log_server()]
     else:
         with Cluster(data, program=program) as cluster:

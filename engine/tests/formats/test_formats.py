@@ -12,10 +12,12 @@ from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.dmn.build import DISCOUNT
 from tests.formats.recorded import (
+    ASKING,
     DECIDING,
     FIRST_COMMITS,
     archive_of,
     assert_orders_finish,
+    assert_questions_finish,
     check_out,
     decide,
     leave_orders,
@@ -24,7 +26,7 @@ from tests.formats.recorded import (
 from tests.node.process import ROOT, NodeProcess
 
 # The last commit of each earlier release.
-RELEASES = {"1.0.0": "3d30b50", "1.1.0": "895fb7d"}
+RELEASES = {"1.0.0": "3d30b50", "1.1.0": "895fb7d", "1.2.0": "87cf293"}
 
 
 def unpack(version, folder):
@@ -63,6 +65,14 @@ def test_a_single_node_of_format_3_opens(tmp_path):
         assert_orders_finish(client := Client({0: node}))
 
         assert decide(client, 100) == 10
+
+
+def test_a_single_node_of_format_4_opens(tmp_path):
+    unpack(4, tmp_path)
+
+    with NodeProcess(tmp_path / "node-0") as node:
+        assert_orders_finish(Client({0: node}), other_instances=2)
+        assert_questions_finish(node)
 
 
 def test_the_first_decision_raises_the_format_on_every_node(tmp_path):
@@ -117,16 +127,19 @@ def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_lo
 
 @pytest.mark.chaos
 @pytest.mark.timeout(900)
-def test_decisions_wait_for_the_last_node_and_then_keep_the_previous_release_out(tmp_path):
-    earlier = check_out(RELEASES["1.1.0"], tmp_path)
+@pytest.mark.parametrize(
+    ("release", "model"), [("1.1.0", DISCOUNT), ("1.2.0", ASKING)], ids=["decisions", "conditions"]
+)
+def test_a_new_format_waits_for_the_last_node_and_then_keeps_the_previous_release_out(tmp_path, release, model):
+    earlier = check_out(RELEASES[release], tmp_path)
     with Cluster(tmp_path, partitions=1) as cluster:
         cluster.start(3, program=earlier)
         assert cluster.leaders()[1] != 3
         with pytest.raises(grpc.RpcError, match="on all nodes"):
-            cluster.deploy(DISCOUNT)
+            cluster.deploy(model)
         cluster.nodes[3].stop()
         cluster.wait_until_healthy()
-        cluster.deploy(DISCOUNT)
+        cluster.deploy(model)
         cluster.wait_until_equal()
         cluster.nodes[2].stop()
 
