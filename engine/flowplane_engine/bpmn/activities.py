@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem
 from flowplane_engine.bpmn.graph import Behavior, Call, DecisionCall, Job, Loop, Mapping
 from flowplane_engine.bpmn.source import NULL
 from flowplane_engine.feel import Expression
@@ -93,7 +94,9 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
                 text = "=" + msgspec.json.encode([item.strip() for item in text.split(",")]).decode()
             if text:
                 value = source.read_value(xml, f"a value for {name}", text)
-                element.job.computed_headers[f"io.camunda.zeebe:{name}"] = value
+                element.job.computed_headers[HEADER_PREFIX + name] = value
+                if is_native and value.is_constant and (problem := find_problem({HEADER_PREFIX + name: text})):
+                    source.problems.add(xml, f"is not valid: its {problem}")
 
 
 def read_form_id(xml: XmlElement) -> str:

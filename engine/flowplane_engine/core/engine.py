@@ -460,7 +460,7 @@ class Engine:
     def change_user_task(
         self, key: int, changes: Mapping[str, str], max_format: int = LATEST_FORMAT, *, only_if_unassigned: bool = False
     ) -> None:
-        """Set attributes of a user task (`core.assignments`); "" removes one."""
+        """Set attributes of a user task (`bpmn.assignments`); "" removes one."""
         user_tasks.change_user_task(self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned)
 
     def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES) -> None:

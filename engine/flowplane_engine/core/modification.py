@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -64,16 +64,6 @@ class _Entry:
     ancestor: ElementInstance
     path: Sequence[Element]
 
-    def find_active_scope(self) -> ElementInstance:
-        """Return the innermost scope on the way that is active already, and that the new token will be in."""
-        scope = self.ancestor
-        for element in () if self.activation.ancestor_key else self.path[:-1]:
-            active = _find_child(scope, element)
-            if active is None:
-                break
-            scope = active
-        return scope
-
 
 class Modifier:
     """Modifies process instances."""
@@ -101,50 +91,68 @@ class Modifier:
         return [*path[1:], element]
 
     def enter_path(
-        self, scope: ElementInstance, path: Sequence[Element], *, reuses_scopes: bool = True
+        self,
+        scope: ElementInstance,
+        path: Sequence[Element],
+        may_reuse: Callable[[ElementInstance], bool] = lambda _: True,
     ) -> ElementInstance:
-        """Put a token at the end of a path, entering the scopes on the way that are not active."""
+        """Put a token at the end of a path, entering the scopes on the way that have no instance to reuse."""
         for element in path[:-1]:
-            scope = (reuses_scopes and _find_child(scope, element)) or self._tokens.enter(scope, element)
+            # Each activation in an ad hoc subprocess has its own variables and result.
+            active = () if element.behavior is Behavior.AD_HOC_FLOW else scope.children
+            reused = next((child for child in active if child.element is element and may_reuse(child)), None)
+            scope = reused or self._tokens.enter(scope, element)
         return self._tokens.enter(scope, path[-1])
 
     def modify(self, process_instance: ElementInstance, modification: Modification) -> None:
         """Activate elements, then terminate others. Raises `CommandRejected`."""
-        entries = [self._plan_entry(process_instance, activation) for activation in modification.activations]
-        ends = [
-            end
-            for name in dict.fromkeys(modification.terminations)
-            for end in self._find_active(process_instance, name)
-        ]
-        for move in modification.moves:
-            sources = self._find_active(process_instance, move.source)
-            entries += [self._plan_entry(process_instance, move.target, source) for source in sources]
-            ends += sources
-            if len(entries) > MAX_TOKENS_IN_A_SCOPE:
-                raise _invalid(f"A modification can move at most {MAX_TOKENS_IN_A_SCOPE:,} tokens.")
-        if sum(len(document) for entry in entries for _, document in entry.activation.variables) > MAX_WRITTEN_BYTES:
-            raise _invalid("The modification writes too many variables. Move fewer tokens at a time.")
-        if _would_end(process_instance, entries, ends):
+        entries, ends = self._plan(process_instance, modification)
+        ending = {instance for end in ends for instance in end.walk()}
+        has_new_token = any(entry.ancestor not in ending for entry in entries)
+        if not has_new_token and all(it.child_count or it in ending for it in process_instance.walk()):
             check_can_end(process_instance)
         for entry in entries:
-            entered = self.enter_path(entry.ancestor, entry.path, reuses_scopes=not entry.activation.ancestor_key)
+            if entry.activation.ancestor_key:
+                entered = self.enter_path(entry.ancestor, entry.path, lambda _: False)
+            else:
+                # In a scope that is about to end, the new token would end too.
+                entered = self.enter_path(entry.ancestor, entry.path, lambda scope: scope not in ending)
             for scope_id, variables in entry.activation.variables:
                 self._tokens.write(_scope_around(entered, scope_id or process_instance.element.id).key, variables)
         for instance in ends:
             self._end(instance)
 
-    def _find_active(self, process_instance: ElementInstance, name: int | str) -> list[ElementInstance]:
-        """Return the element instance with a key, or all instances of an element."""
-        if isinstance(name, str):
-            element = _find_element(process_instance.element.process, name)
-            found = [it for it in process_instance.walk() if it.element is element]
-            if found := [it for it in found if it.process_instance is process_instance]:
+    def _plan(
+        self, process_instance: ElementInstance, modification: Modification
+    ) -> tuple[list[_Entry], list[ElementInstance]]:
+        """Return where tokens are to be put, and the instances to end."""
+        by_element: dict[Element, list[ElementInstance]] = {}
+        for instance in process_instance.walk():
+            if instance.process_instance is process_instance:
+                by_element.setdefault(instance.element, []).append(instance)
+
+        def find(name: int | str) -> list[ElementInstance]:
+            if isinstance(name, int):
+                return [self._find_by_key(process_instance, name)]
+            if found := by_element.get(_find_element(process_instance.element.process, name)):
                 return found
             raise CommandRejected(RejectionCode.NOT_FOUND, f"The element {name!r} is not active in this instance.")
-        instance = find_element_instance(self._state, name)
+
+        moves = [(move.target, find(move.source)) for move in modification.moves]
+        if len(modification.activations) + sum(len(sources) for _, sources in moves) > MAX_TOKENS_IN_A_SCOPE:
+            raise _invalid(f"A modification can activate and move at most {MAX_TOKENS_IN_A_SCOPE:,} tokens.")
+        entries = [self._plan_entry(process_instance, activation) for activation in modification.activations]
+        entries += [self._plan_entry(process_instance, target, it) for target, sources in moves for it in sources]
+        if sum(len(document) for entry in entries for _, document in entry.activation.variables) > MAX_WRITTEN_BYTES:
+            raise _invalid("The modification writes too many variables. Move fewer tokens at a time.")
+        ends = [end for name in dict.fromkeys(modification.terminations) for end in find(name)]
+        return entries, list(dict.fromkeys([*ends, *(source for _, sources in moves for source in sources)]))
+
+    def _find_by_key(self, process_instance: ElementInstance, key: int) -> ElementInstance:
+        instance = find_element_instance(self._state, key)
         if instance.process_instance is not process_instance:
-            raise _invalid(f"{name} is not an element instance of the process instance {process_instance.key}.")
-        return [instance]
+            raise _invalid(f"{key} is not an element instance of the process instance {process_instance.key}.")
+        return instance
 
     def _plan_entry(
         self, process_instance: ElementInstance, activation: Activation, source: ElementInstance | None = None
@@ -152,7 +160,7 @@ class Modifier:
         target = _find_element(process_instance.element.process, activation.element_id)
         scopes, ancestor = _list_scopes(target), process_instance
         if activation.ancestor_key:
-            (ancestor,) = self._find_active(process_instance, activation.ancestor_key)
+            ancestor = self._find_by_key(process_instance, activation.ancestor_key)
         elif source is not None:
             ancestor = next((it for it in scopes_of(source) if it is not source and it.element in scopes), ancestor)
         if ancestor.is_compensating:
@@ -194,14 +202,6 @@ def check_can_end(process_instance: ElementInstance) -> None:
         )
 
 
-def _would_end(process_instance: ElementInstance, entries: Sequence[_Entry], ends: Sequence[ElementInstance]) -> bool:
-    """Return whether a modification leaves no token in a process instance."""
-    ending = {instance for end in set(ends) for instance in end.walk()}
-    if any(entry.find_active_scope() not in ending for entry in entries):
-        return False
-    return all(instance.child_count or instance in ending for instance in process_instance.walk())
-
-
 def _find_element(process: Process, element_id: str) -> Element:
     element = process.by_id.get(element_id)
     if element is None or element is process.root:
@@ -212,13 +212,6 @@ def _find_element(process: Process, element_id: str) -> Element:
 def _list_scopes(element: Element) -> list[Element]:
     """Return the scopes around an element, the innermost first."""
     return [] if element.scope is None else [element.scope, *_list_scopes(element.scope)]
-
-
-def _find_child(scope: ElementInstance, element: Element) -> ElementInstance | None:
-    if element.behavior is Behavior.AD_HOC_FLOW:
-        # Each activation in an ad hoc subprocess has its own variables and result.
-        return None
-    return next((child for child in scope.children if child.element is element), None)
 
 
 def _invalid(reason: str) -> CommandRejected:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.assignments import HEADER_PREFIX, find_problem, read_attribute, write_time
+from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute, write_time
 from flowplane_engine.core.events import IncidentReason, JobHeadersChanged
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, require_format
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -29,7 +29,7 @@ def prepare_headers(document: bytes, now: int) -> bytes:
     """Return the headers of a new user task. Raises `CannotContinue`."""
     headers = decode_headers(document) | {f"{HEADER_PREFIX}creationDate": write_time(now)}
     if problem := find_problem(headers):
-        raise CannotContinue(IncidentReason.EVALUATION, problem)
+        raise CannotContinue(IncidentReason.EVALUATION, f"A user task's {problem}.")
     return msgspec.json.encode(headers)
 
 
@@ -56,7 +56,7 @@ def change_user_task(
         reason = f"An attribute of a user task can have at most {MAX_ATTRIBUTE_LENGTH:,} characters."
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
     if problem := find_problem(changed):
-        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"A user task's {problem}.")
     updated = {name: text for name, text in (headers | changed).items() if text or name not in changed}
     if updated != headers:
         require_format(tokens, CONDITIONS_FORMAT, max_format)

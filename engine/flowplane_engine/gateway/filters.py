@@ -10,7 +10,8 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from flowplane_engine.core.assignments import read_time
+from flowplane_engine.bpmn.assignments import read_time
+from flowplane_engine.feel import EvaluationError, decode_json, encode_json
 from flowplane_engine.gateway.arguments import invalid_argument
 
 Row: TypeAlias = Mapping[str, Any]
@@ -30,6 +31,19 @@ def _read_text(value: Any) -> str:
     if isinstance(value, bool) or not isinstance(value, str | int):
         raise ValueError("a string")
     return str(value)
+
+
+def normalize_json(content: bytes) -> str:
+    """Return JSON in one spelling, however its writer has spaced it and escaped its characters."""
+    return encode_json(decode_json(content)).decode()
+
+
+def _read_json(value: Any) -> str:
+    text = _read_text(value)
+    try:
+        return normalize_json(text.encode())
+    except (EvaluationError, msgspec.DecodeError):
+        raise ValueError('JSON as text, such as "12" or "\\"ada\\""') from None
 
 
 def _read_number(value: Any) -> int:
@@ -64,8 +78,14 @@ def variables_field(name: str, condition: Any) -> Test:
         isinstance(item, dict) and item.keys() == {"name", "value"} for item in condition
     ):
         raise invalid_argument(f'The filter {name} must be a list such as [{{"name": "total", "value": "12"}}].')
-    tests = [(str(item["name"]), _compile_condition(name, item["value"], _read_text)) for item in condition]
+    if any(isinstance(item["value"], dict) and _ORDERS.keys() & item["value"] for item in condition):
+        raise invalid_argument(f"The filter {name} compares JSON as text, so it has no {', '.join(_ORDERS)}.")
+    tests = [(str(item["name"]), _compile_condition(name, item["value"], _read_json)) for item in condition]
     return lambda row: all(test(row[name].get(variable)) for variable, test in tests)
+
+
+TAGS: Final = field_of(_read_text)
+_LIST_FIELDS: Final = (TAGS, variables_field)
 
 
 def compile_filter(document: bytes, fields: Mapping[str, Field]) -> Test:
@@ -90,8 +110,8 @@ def _count_conditions(conditions: Mapping[str, Any]) -> int:
 def _compile_all(conditions: Mapping[str, Any], fields: Mapping[str, Field]) -> Test:
     tests = []
     for name, condition in conditions.items():
-        # Clients send what they do not filter by as null, or empty.
-        if condition in (None, [], {}):
+        # Clients send what they do not filter by as null, and the filters that are lists as empty ones.
+        if condition is None or (condition == [] and fields.get(name, variables_field) in _LIST_FIELDS):
             continue
         if name not in fields:
             raise invalid_argument(f"There is no filter {name[:100]!r}. The filters are: {', '.join(fields)}.")
@@ -104,12 +124,12 @@ def _compile_condition(name: str, condition: Any, read_operand: Callable[[Any], 
     operators = (
         condition if isinstance(condition, dict) else {"$in" if isinstance(condition, list) else "$eq": condition}
     )
+    # The Java client sends an empty `$in` beside other operators. On its own, it matches nothing.
+    given = {word: operand for word, operand in operators.items() if operand not in (None, [])}
+    if not given and operators.get("$in") == []:
+        given = {"$in": []}
     try:
-        tests = [
-            _compile_operator(word, operand, read_operand)
-            for word, operand in operators.items()
-            if operand not in (None, [])
-        ]
+        tests = [_compile_operator(word, operand, read_operand) for word, operand in given.items()]
     except ValueError as expected:
         raise invalid_argument(f"The filter {name} needs {expected}.") from None
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import base64
+from bisect import insort
 from dataclasses import dataclass
-from functools import cmp_to_key
-from typing import TYPE_CHECKING, Any, Final
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgspec
 
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 # A page ends at this row at the latest, because each partition sends all rows up to there. A cursor goes further.
 MAX_ROWS: Final = 10_000
 
+_Rank: TypeAlias = list[tuple[bool, Any]]
 _decode_cursor = msgspec.json.Decoder(list[str | int | None]).decode
 
 
@@ -75,37 +77,51 @@ def write_cursor(row: Row, search: Search) -> str:
     return base64.b64encode(msgspec.json.encode(_position(row, search))).decode()
 
 
-def select_candidates(rows: Iterable[Row], search: Search) -> list[Row]:
-    """Return the rows from the cursor to the page's far end, nearest first."""
-    direction = -1 if search.is_backward else 1
+class Candidates:
+    """The rows from the cursor to the page's far end, nearest first. Adding one is quick, however many come."""
 
-    def compare(left: Sequence[Any], right: Sequence[Any]) -> int:
-        return direction * _compare(left, right, search.order)
+    def __init__(self, search: Search) -> None:
+        self._search = search
+        self._ranked: list[tuple[_Rank, Row]] = []
+        self._cursor = None if search.cursor is None else self._rank(search.cursor)
 
-    positioned = [(_position(row, search), row) for row in rows]
-    if search.cursor is not None:
-        positioned = [pair for pair in positioned if compare(pair[0], search.cursor) > 0]
-    key = cmp_to_key(compare)
-    positioned.sort(key=lambda pair: key(pair[0]))
-    return [row for _, row in positioned[: search.offset + search.limit]]
+    @property
+    def rows(self) -> list[Row]:
+        """The rows so far."""
+        return [row for _, row in self._ranked]
+
+    def add(self, row: Row) -> None:
+        """Keep a row if it may be on the page."""
+        rank = self._rank(_position(row, self._search))
+        if self._cursor is None or self._cursor < rank:
+            insort(self._ranked, (rank, row), key=itemgetter(0))
+            del self._ranked[self._search.offset + self._search.limit :]
+
+    def _rank(self, position: Sequence[Any]) -> _Rank:
+        """Missing values come last, whether a column ascends or descends."""
+        is_backward = self._search.is_backward
+        return [
+            ((value is None) is not is_backward, value if descends is is_backward else _Reversed(value))
+            for value, (_, descends) in zip(position, self._search.order, strict=True)
+        ]
 
 
-def cut_page(candidates: Iterable[Row], search: Search) -> list[Row]:
+@dataclass(frozen=True, slots=True)
+class _Reversed:
+    value: Any
+
+    def __lt__(self, other: _Reversed) -> bool:
+        return bool(other.value < self.value)
+
+
+def cut_page(rows: Iterable[Row], search: Search) -> list[Row]:
     """Return the page among the candidates of all partitions."""
-    page = select_candidates(candidates, search)[search.offset :]
+    candidates = Candidates(search)
+    for row in rows:
+        candidates.add(row)
+    page = candidates.rows[search.offset :]
     return page[::-1] if search.is_backward else page
 
 
 def _position(row: Row, search: Search) -> list[Any]:
     return [row[name] for name, _ in search.order]
-
-
-def _compare(left: Sequence[Any], right: Sequence[Any], order: Sequence[tuple[str, bool]]) -> int:
-    """Compare positions. Missing values come last in both directions."""
-    for one, other, (_, descends) in zip(left, right, order, strict=True):
-        if one == other:
-            continue
-        if one is None or other is None:
-            return 1 if one is None else -1
-        return 1 if (one > other) is not descends else -1
-    return 0

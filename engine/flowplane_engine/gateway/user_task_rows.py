@@ -6,13 +6,21 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
-from flowplane_engine.core.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute
 from flowplane_engine.core.user_tasks import decode_headers
 from flowplane_engine.core.variables import scopes_of, split
+from flowplane_engine.feel import EvaluationError
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
-from flowplane_engine.gateway.filters import NUMBER, TEXT, TIME, Field, any_text_of, variables_field
+from flowplane_engine.gateway.filters import (
+    NUMBER,
+    TAGS,
+    TEXT,
+    TIME,
+    Field,
+    any_text_of,
+    normalize_json,
+    variables_field,
+)
 from flowplane_engine.gateway.search import Columns
 
 if TYPE_CHECKING:
@@ -24,7 +32,8 @@ if TYPE_CHECKING:
 TASK_FILTERS: Final[dict[str, Field]] = {
     **dict.fromkeys(("state", "assignee", "name", "elementId", "processDefinitionId", "tenantId"), TEXT),
     **dict.fromkeys(("userTaskKey", "processDefinitionKey", "processInstanceKey", "elementInstanceKey"), TEXT),
-    **dict.fromkeys(("businessId", "tags"), TEXT),
+    "businessId": TEXT,
+    "tags": TAGS,
     **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate"), TIME),
     **dict.fromkeys(("processInstanceVariables", "localVariables"), variables_field),
     "priority": NUMBER,
@@ -87,8 +96,13 @@ def _find_root(instance: ElementInstance) -> ElementInstance:
 
 
 def _as_texts(document: bytes) -> dict[str, str]:
-    """Return each variable as compact JSON, however its client has spaced it."""
-    return {name: msgspec.json.format(value, indent=-1).decode() for name, value in split(document).items()}
+    texts = {}
+    for name, value in split(document).items():
+        try:
+            texts[name] = normalize_json(bytes(value))
+        except EvaluationError:
+            texts[name] = bytes(value).decode()
+    return texts
 
 
 _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
@@ -13,15 +13,15 @@ from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.definitions import describe_form
 from flowplane_engine.gateway.filters import compile_filter
 from flowplane_engine.gateway.own_protocol import Done, Found, Matches
-from flowplane_engine.gateway.search import select_candidates
+from flowplane_engine.gateway.search import Candidates
 from flowplane_engine.gateway.user_task_rows import TASK_FILTERS, VARIABLE_FILTERS, UserTaskRow, list_variables
 from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import AsyncIterator, Iterable, Mapping
 
     from flowplane_engine.core.state import State
-    from flowplane_engine.gateway.filters import Row
+    from flowplane_engine.gateway.filters import Field, Row
     from flowplane_engine.gateway.own_protocol import (
         Lookup,
         PartitionSearch,
@@ -29,11 +29,12 @@ if TYPE_CHECKING:
         VariableSearch,
         VariablesFor,
     )
+    from flowplane_engine.gateway.search import Search
     from flowplane_engine.node.partition import Partition
 
-# A search lets commands and heartbeats through after this long, and drops the rows that are too far back.
+# A search lets commands and heartbeats through after this long.
 _SLICE_SECONDS: Final = 0.005
-_SPARE_ROWS: Final = 500
+_Item = TypeVar("_Item")
 
 
 class UserTaskCalls:
@@ -41,6 +42,8 @@ class UserTaskCalls:
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
+        # With one search at a time, many of them slow commands down no more than one.
+        self._searching = asyncio.Lock()
 
     async def get(self, request: Lookup) -> Found:
         """Describe a task."""
@@ -54,28 +57,16 @@ class UserTaskCalls:
 
     async def search(self, request: PartitionSearch) -> Matches:
         """Search the open tasks. One that begins or changes meanwhile may be missed."""
-        search = request.search
-        matches = compile_filter(search.filter, TASK_FILTERS)
-        async with self._partition.reading() as state:
-            rows: list[Row] = []
-            total, pause_at = 0, time.monotonic() + _SLICE_SECONDS
-            for job in list(state.user_tasks.values()):
-                if job.key in state.user_tasks and matches(row := UserTaskRow(job, state.resources)):
-                    total += 1
-                    rows.append(row)
-                    if len(rows) > 2 * (search.offset + search.limit) + _SPARE_ROWS:
-                        rows = select_candidates(rows, search)
-                if time.monotonic() > pause_at:
-                    await asyncio.sleep(0)
-                    pause_at = time.monotonic() + _SLICE_SECONDS
-            return _collect(total, select_candidates(rows, search))
+        async with self._searching, self._partition.reading() as state:
+            jobs = list(state.user_tasks.values())
+            rows = (UserTaskRow(job, state.resources) for job in jobs if job.key in state.user_tasks)
+            return await _find_matches(rows, request.search, TASK_FILTERS)
 
     async def search_variables(self, request: VariableSearch) -> Matches:
         """Search the variables that a task sees."""
-        matches = compile_filter(request.search.filter, VARIABLE_FILTERS)
         async with self._partition.reading() as state:
-            rows = list(filter(matches, list_variables(find_user_task(state, request.key))))
-            return _collect(len(rows), select_candidates(rows, request.search))
+            rows = list_variables(find_user_task(state, request.key))
+            return await _find_matches(rows, request.search, VARIABLE_FILTERS)
 
     async def change(self, request: UserTaskChange) -> Done:
         """Assign a task, or change its other attributes."""
@@ -99,9 +90,23 @@ def _find_row(state: State, key: int) -> UserTaskRow:
     return UserTaskRow(find_user_task(state, key), state.resources)
 
 
-def _collect(total: int, rows: Iterable[Row]) -> Matches:
-    found, size = Matches(total, []), 0
-    for row in rows:
+async def _in_slices(items: Iterable[_Item]) -> AsyncIterator[_Item]:
+    pause_at = time.monotonic() + _SLICE_SECONDS
+    for item in items:
+        yield item
+        if time.monotonic() > pause_at:
+            await asyncio.sleep(0)
+            pause_at = time.monotonic() + _SLICE_SECONDS
+
+
+async def _find_matches(rows: Iterable[Row], search: Search, fields: Mapping[str, Field]) -> Matches:
+    matches, candidates = compile_filter(search.filter, fields), Candidates(search)
+    found, size = Matches(0, []), 0
+    async for row in _in_slices(rows):
+        if matches(row):
+            found.total += 1
+            candidates.add(row)
+    async for row in _in_slices(candidates.rows):
         found.rows.append(dict(row))
         size += len(msgspec.json.encode(found.rows[-1]))
         if size > MAX_RESPONSE_BYTES:

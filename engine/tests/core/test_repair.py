@@ -129,6 +129,15 @@ def test_a_move_by_key_moves_one_token_and_may_leave_its_scopes():
     assert scenario.active() == ["after"]
 
 
+def test_a_move_from_a_subprocess_to_an_element_in_it_begins_the_subprocess_again():
+    scenario = Scenario(process(start(), SCOPE, end()))
+    key = scenario.start({"x": 1})
+
+    modify(scenario, key, moves=[Move("scope", Activation("c"))])
+
+    assert scenario.active() == ["c", "scope"]
+
+
 def test_an_ancestor_chooses_among_the_instances_of_a_scope():
     scenario = Scenario(process(start(), EACH, end()))
     key = scenario.start()
@@ -159,6 +168,7 @@ def test_terminating_by_id_ends_every_instance_of_the_element():
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
+        (lambda _: {"moves": [Move("b", Activation("c"))] * 10_001}, "at most 10,000 tokens"),
         (lambda _: {"terminations": ["c"]}, "'c' is not active"),
         (lambda _: {"moves": [Move("unknown", Activation("c"))]}, "no element 'unknown'"),
         (lambda _: {"moves": [Move("b", Activation("send"))]}, "inside a multi-instance"),

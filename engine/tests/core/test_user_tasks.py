@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from flowplane_engine.core.assignments import read_attribute
+from flowplane_engine.bpmn.assignments import read_attribute
 from flowplane_engine.core.engine import CommandRejected
 from tests.bpmn.build import boundary, end, process, start, timer, user_task
 from tests.core.scenario import Scenario
@@ -35,6 +35,11 @@ def test_an_invalid_attribute_is_an_incident_until_it_is_corrected(options, wron
     scenario.resolve()
 
     assert len(scenario.engine.state.user_tasks) == 1
+
+
+def test_an_invalid_constant_is_rejected_at_deployment():
+    with pytest.raises(CommandRejected, match=r"'ask'.* its priority must be a whole number"):
+        Scenario(model(priority="high"))
 
 
 def test_a_task_of_an_earlier_release_opens_with_whatever_it_has():

@@ -20,7 +20,7 @@ TASKS = {
     2: {"owner": "ada*", "groups": ["sales", "legal"], "due": "2027-01-01T11:00:00Z"},
     3: {"owner": "[bob]", "due": "2027-01-01T11:00:00Z"},
     4: {"groups": ["legal"]},
-    5: {"due": "2026-06-01"},
+    5: {"due": "2026-06-01 08:00", "names": ["Müller", 1.5]},
 }
 
 
@@ -43,6 +43,9 @@ def numbers(tasks):
         ({"state": "CREATED", "tags": [], "name": None}, [1, 2, 3, 4, 5]),
         ({"state": "COMPLETED"}, []),
         ({"assignee": "ada"}, [1]),
+        ({"candidateGroup": {"$in": [], "$notIn": []}}, []),
+        ({"processInstanceKey": []}, []),
+        ({"processInstanceVariables": [{"name": "names", "value": '[ "M\\u00fcller", 1.5 ]'}]}, [5]),
         ({"assignee": {"$exists": False, "$in": []}}, [4, 5]),
         ({"assignee": {"$neq": "ada", "$exists": True}}, [2, 3]),
         ({"assignee": {"$like": "a?a*"}}, [1, 2]),
@@ -91,6 +94,8 @@ def test_pages_follow_each_other_in_both_directions_and_missing_values_come_last
         ({"filter": {"dueDate": {"$gt": "tomorrow"}}}, "dueDate needs a date and time"),
         ({"filter": {"assignee": {"$regex": "a"}}}, "$like with a pattern"),
         ({"filter": {"localVariables": {"double": 2}}}, "must be a list"),
+        ({"filter": {"localVariables": [{"name": "double", "value": {"$gt": 9}}]}}, "as text"),
+        ({"filter": {"localVariables": [{"name": "owner", "value": "ada"}]}}, "needs JSON as text"),
         ({"filter": {"$or": [{"assignee": "a"}] * 101}}, "at most 100 conditions"),
         ({"sort": [{"field": "assignee"}]}, "cannot be sorted by 'assignee'"),
         ({"page": {"limit": 10_001}}, "10,000"),

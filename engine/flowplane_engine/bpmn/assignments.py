@@ -10,7 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from flowplane_engine.feel import parse_temporal
-from flowplane_engine.feel.temporal import Date, DateTime
+from flowplane_engine.feel.temporal import DateTime
 
 HEADER_PREFIX: Final = "io.camunda.zeebe:"
 DEFAULT_PRIORITY: Final = 50
@@ -27,10 +27,13 @@ def write_time(milliseconds: int) -> str:
 
 def read_time(text: str) -> str:
     """Return a date or a date and time as `write_time` does. Without a zone it is in UTC. Raises `ValueError`."""
+    text = text.strip()
     with suppress(ValueError, OverflowError):
-        value = parse_temporal(text.strip())
-        if isinstance(value, Date):
-            value = DateTime(value.day, 0)
+        # This is much faster than FEEL's parser, which is needed for named zones.
+        moment = datetime.fromisoformat(text)
+        return write_time((moment.replace(tzinfo=moment.tzinfo or UTC) - _EPOCH) // timedelta(milliseconds=1))
+    with suppress(ValueError, OverflowError):
+        value = parse_temporal(text)
         if isinstance(value, DateTime):
             return write_time(value.position // 1_000_000)
     raise ValueError("a date and time such as 2027-01-31T17:00:00Z")
@@ -77,11 +80,11 @@ def read_attribute(headers: dict[str, str], name: str) -> Any:
 
 
 def find_problem(headers: dict[str, str]) -> str:
-    """Return what is wrong with the attributes among these headers, or ""."""
+    """Return what is wrong with the attributes among these headers, as in "priority must be …", or ""."""
     for name, (read, _) in _ATTRIBUTES.items():
         if text := headers.get(HEADER_PREFIX + name):
             try:
                 read(text)
             except ValueError as expected:
-                return f"A user task's {name} must be {expected}, not {text[:100]!r}."
+                return f"{name} must be {expected}, not {text[:100]!r}"
     return ""
