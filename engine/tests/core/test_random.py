@@ -185,6 +185,8 @@ def expect_no_change(scenario, random, wait):
     """Send a command that cannot be done."""
     engine = scenario.engine
     before = engine.snapshot()
+    # An instance that is about to end has no token that another process could lack a place for.
+    unsuitable_key = engine.state.latest["called"].key if scenario.root(wait.owner).child_count else wait.key
     command, *arguments = random.choice(
         [
             (engine.complete_job, wait.owner.key),
@@ -197,7 +199,7 @@ def expect_no_change(scenario, random, wait):
                 scenario.root(wait.owner).key,
                 Modification([Activation("unknown")], [wait.owner.key]),
             ),
-            (engine.migrate_instance, scenario.root(wait.owner).key, engine.state.latest["called"].key, {}),
+            (engine.migrate_instance, scenario.root(wait.owner).key, unsuitable_key, {}),
             (engine.activate_ad_hoc_elements, scenario.root(wait.owner).key, [("unknown", b"{}")]),
             (engine.evaluate_conditions, b"{}", wait.key),
             (engine.update_job_retries, wait.key, 0),
