@@ -15,6 +15,8 @@ from testbed.plane import SIMULATED_NETWORK, format_flags
 from testbed.steps import step
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from testbed.plane import Plane
 
 # A pod must select this label and tolerate the taint, so real pods never land on a simulated node by accident.
@@ -24,6 +26,7 @@ TAINT = "kwok.x-k8s.io/node"
 SCHEDULING = {"nodeSelector": LABEL, "tolerations": [{"key": TAINT, "operator": "Exists"}]}
 NETWORK = str(ipaddress.ip_interface(SIMULATED_NETWORK).network)
 ZONES = 3
+ZONE_LABEL = "topology.kubernetes.io/zone"
 SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 
 
@@ -48,13 +51,16 @@ def start(plane: Plane, nodes: int) -> None:
         route = ["ip", "route", "replace", "local", NETWORK, "dev", "lo"]
         run(route, purpose="Routing simulated pod addresses", cwd=plane.folder)
         names = [f"simulated-{number}" for number in range(nodes)]
-        objects = [_node(name, zone=f"zone-{number % ZONES}") for number, name in enumerate(names)]
+        objects = [
+            build_node(name, {**LABEL, ZONE_LABEL: f"zone-{number % ZONES}"}) for number, name in enumerate(names)
+        ]
         plane.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
         ready = ("wait", "--for=condition=Ready", "--timeout=5s", *(f"node/{name}" for name in names))
         plane.wait_for("the simulated nodes are ready", *ready, seconds=60)
 
 
-def _node(name: str, zone: str) -> dict[str, object]:
+def build_node(name: str, labels: Mapping[str, str], size: Mapping[str, str] = SIZE) -> dict[str, object]:
+    """Return a Node that the simulator takes over."""
     return {
         "apiVersion": "v1",
         "kind": "Node",
@@ -62,13 +68,12 @@ def _node(name: str, zone: str) -> dict[str, object]:
             "name": name,
             "annotations": {TAINT: "fake", "node.alpha.kubernetes.io/ttl": "0"},
             "labels": {
-                **LABEL,
+                **labels,
                 "kubernetes.io/arch": "amd64",
                 "kubernetes.io/os": "linux",
                 "kubernetes.io/hostname": name,
-                "topology.kubernetes.io/zone": zone,
             },
         },
         "spec": {"taints": [{"key": TAINT, "value": "fake", "effect": "NoSchedule"}]},
-        "status": {"allocatable": SIZE, "capacity": SIZE},
+        "status": {"allocatable": size, "capacity": size},
     }

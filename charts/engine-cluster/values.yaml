@@ -125,7 +125,8 @@ scheduling:
   # With replication, puts the nodes on different machines: required, preferred or none. It is added to `affinity`.
   antiAffinity: preferred
   # With replication, the log servers prefer different zones, unless a constraint here has the zone as its topologyKey.
-  # Without a labelSelector a constraint selects this engine. To spread different engines over zones, use affinity.
+  # Without a labelSelector a constraint selects this engine's pods; with replication, one for the zone selects only its
+  # log servers. To spread different engines over zones, use affinity.
   topologySpreadConstraints: []
 
 # Added to every object and pod.

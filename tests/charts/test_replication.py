@@ -104,6 +104,17 @@ def test_spreading_adds_to_the_given_rules(helm: str) -> None:
     assert "affinity" not in pod_of(render(helm, merged(REPLICATED, {"scheduling": {"antiAffinity": "none"}})))["spec"]
 
 
+def test_a_given_zone_constraint_counts_only_log_servers(helm: str, objects: list[Object]) -> None:
+    given = [{"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"} for key in (ZONE, HOST)]
+    (own,) = pod_of(objects)["spec"]["topologySpreadConstraints"]
+
+    spec = pod_of(render(helm, merged(REPLICATED, {"scheduling": {"topologySpreadConstraints": given}})))["spec"]
+
+    zones, hosts = (constraint["labelSelector"] for constraint in spec["topologySpreadConstraints"])
+    assert zones == own["labelSelector"]
+    assert "matchExpressions" not in hosts
+
+
 def test_an_existing_secret_is_only_referenced(helm: str) -> None:
     objects = render(helm, merged(REPLICATED, {"clusterSecret": {"existingSecret": "mine", "key": "shared"}}))
 

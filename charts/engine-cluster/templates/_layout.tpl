@@ -42,17 +42,20 @@ partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.si
 {{- $_ := set $apart $field (append (get $apart $field | default list) $rule) -}}
 {{- $_ := set $scheduling "affinity" (set $affinity "podAntiAffinity" $apart) -}}
 {{- end -}}
+{{- /* Only log servers count: five pods can be spread evenly while one zone has two of the three log servers. */ -}}
+{{- $names := dict "key" "statefulset.kubernetes.io/pod-name" "operator" "In" "values" (include "engine-cluster.logPods" . | fromJsonArray) -}}
+{{- $logPods := merge (dict "matchExpressions" (list $names)) $pods -}}
 {{- $zone := "topology.kubernetes.io/zone" -}}
 {{- $constraints := $scheduling.topologySpreadConstraints | default list -}}
 {{- $keys := list -}}
 {{- range $constraints }}{{ $keys = append $keys .topologyKey }}{{ end -}}
 {{- if not (has $zone $keys) -}}
-{{- /* Only log servers count: five pods can be spread evenly while one zone has two of the three log servers. */ -}}
-{{- $names := dict "key" "statefulset.kubernetes.io/pod-name" "operator" "In" "values" (include "engine-cluster.logPods" . | fromJsonArray) -}}
-{{- $logPods := merge (dict "matchExpressions" (list $names)) $pods -}}
-{{- $spread := dict "topologyKey" $zone "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $logPods -}}
-{{- $_ := set $scheduling "topologySpreadConstraints" (append $constraints $spread) -}}
+{{- $constraints = append $constraints (dict "topologyKey" $zone "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway") -}}
 {{- end -}}
+{{- range $constraints -}}
+{{- if and (eq .topologyKey $zone) (not .labelSelector) }}{{ $_ := set . "labelSelector" $logPods }}{{ end -}}
+{{- end -}}
+{{- $_ := set $scheduling "topologySpreadConstraints" $constraints -}}
 {{- end -}}
 {{- include "shared.scheduling" (dict "scheduling" $scheduling "selector" $selector) -}}
 {{- end }}
