@@ -1,4 +1,4 @@
-"""Flowplane's image as the Containerfile describes it, and an image for the chart's evaluation databases.
+"""Flowplane's image as the Containerfile describes it, and images for the chart's evaluation databases.
 
 Only tests that run Flowplane in pods need them, so a node does not import them at startup.
 """
@@ -20,8 +20,10 @@ from testbed.recipe import Recipe, read_recipe
 FLOWPLANE = "localhost/flowplane:dev"
 CONTAINERFILE = CHECKOUT / "Containerfile"
 SERVERS = "localhost/trial-servers:testbed"
-SERVERS_PACKAGES = "postgresql-15,redis-server"
-SERVERS_SUITE = "bookworm"
+# Newer than the PostgreSQL programs in Flowplane's image, and built for a newer C library.
+NEWER_POSTGRES = "localhost/newer-postgres:testbed"
+# The Debian suite and packages of each.
+SERVERS_CONTENTS = {SERVERS: ("bookworm", "postgresql-15,redis-server"), NEWER_POSTGRES: ("trixie", "postgresql-17")}
 SERVERS_USER = 999
 
 
@@ -65,13 +67,15 @@ def find_helm(recipe: Recipe) -> str:
 
 
 def _provide_servers(cache: Path) -> Path:
-    root = layers.provide_debian(
-        cache, SERVERS_SUITE, SERVERS_PACKAGES, f'chroot "$1" usermod --uid {SERVERS_USER} postgres'
-    )
-    image = Image(SERVERS, [root], command=["bash"], user=f"{SERVERS_USER}:{SERVERS_USER}")
+    hook = f'chroot "$1" usermod --uid {SERVERS_USER} postgres'
+    user = f"{SERVERS_USER}:{SERVERS_USER}"
+    images = [
+        Image(name, [layers.provide_debian(cache, suite, packages, hook)], command=["bash"], user=user)
+        for name, (suite, packages) in SERVERS_CONTENTS.items()
+    ]
 
     def build(folder: Path) -> None:
-        oci.write_archive(folder / oci.ARCHIVE, [image])
+        oci.write_archive(folder / oci.ARCHIVE, images)
 
-    inputs = [repr(image).encode(), Path(oci.__file__).read_bytes()]
+    inputs = [repr(images).encode(), Path(oci.__file__).read_bytes()]
     return build_cached(cache, "trial-servers", inputs, build) / oci.ARCHIVE

@@ -25,18 +25,17 @@ from pyrage import x25519
 
 from common import __version__
 from embedded.http_client import UserClient, confirmation_path, wait_for
-from embedded.keyring import SECRETS
 from provisioning.backends.engine.store import BackupStore
 from testbed.bed import NODE_ADDRESS
 from testbed.build import HELM
 from testbed.engine_image import REPOSITORY
-from testbed.plane import FIRST_PORT
-from testbed.product import CONTAINERFILE, FLOWPLANE, SERVERS
+from testbed.product import CONTAINERFILE
 from testbed.recipe import read_recipe
-from tests.charts.cases import ARBITRARY_USER, EDGE, Object, merged, run_helm
+from tests.charts.cases import ARBITRARY_USER, EDGE, merged
 from tests.charts.images import check_pod
 from tests.charts.installations import NEW, OLD, fulfil_orders
-from tests.charts.product_cases import CHART, TRIAL
+from tests.charts.product_cases import TRIAL
+from tests.charts.product_installations import IN_PODS, METRICS_TOKEN, NODE, install_product, secret, wait_for_processes
 from tests.e2e.stack import Customer
 from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.conftest import served_store
@@ -47,12 +46,9 @@ from tests.provisioning.backends.tokens import EngineClient
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
 NAMESPACE = "flowplane-trial"
-RELEASE = "trial"
 ADDRESS = f"http://web.{NAMESPACE}.svc.cluster.local"
 PROCESSES = ("web", "worker", "clock", "watch")
 REGION = TRIAL["region"]["slug"]
-METRICS_TOKEN = secrets.token_hex(16)
-READY_SECONDS = 420
 # Long enough to stop an engine and then undo the deletion.
 WINDOW_SECONDS = 60
 # Equivalent to adding a release on the operator site.
@@ -60,23 +56,11 @@ ADD_RELEASE = f"""
 from provisioning.models import Channel, Release
 Channel.objects.get(slug="next").releases.add(Release.objects.create(version="{NEW}", upgrades_from=["{OLD}"]))
 """
-NODE = [{"ipBlock": {"cidr": f"{NODE_ADDRESS}/32"}}]
-SMALL = {"replicas": 1, "memoryMiB": 320, "cpuMillis": 20}
 VALUES = merged(
-    TRIAL,
+    IN_PODS,
     {
-        "image": {"repository": FLOWPLANE.partition(":")[0], "tag": FLOWPLANE.partition(":")[2], "pullPolicy": "Never"},
         "addresses": {"public": ADDRESS, "api": ADDRESS},
-        # Both the test and the API server use the node's address.
-        "networkPolicy": {
-            "webFrom": NODE,
-            "kubernetesApi": {"peers": NODE, "port": FIRST_PORT},
-            "backupStore": {"peers": NODE},
-        },
-        "global": {"imagePullSecrets": ["registry"]},
-        "podSecurityContext": ARBITRARY_USER,
-        "secrets": {"withMetricsToken": True},
-        "database": {"secretKeys": {"owner": "uri", "app": "uri", "system": "uri"}},
+        "networkPolicy": {"backupStore": {"peers": NODE}},
         "caBundle": {"existingSecret": "flowplane-authority", "key": "tls.crt"},
         "options": {"undoWindowSeconds": WINDOW_SECONDS},
         "region": {
@@ -87,42 +71,9 @@ VALUES = merged(
                 "backupStore": {"network": {"cidr": f"{NODE_ADDRESS}/32"}},
             },
         },
-        "web": {**SMALL, "replicas": 2},
-        "worker": {**SMALL, "memoryMiB": 512},
-        "clock": SMALL,
-        "watch": {"memoryMiB": 320, "cpuMillis": 20},
-        "migration": {"memoryMiB": 320, "cpuMillis": 20},
-        "trial": {"postgres": {"image": SERVERS}, "redis": {"image": SERVERS}},
+        "web": {"replicas": 2},
     },
 )
-
-
-def secret(name: str, **content: str) -> Object:
-    data = {key.replace("_", "-"): base64.b64encode(value.encode()).decode() for key, value in content.items()}
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "data": data}
-
-
-def all_secrets(store: BackupStore) -> Iterator[Object]:
-    """Yield the Secrets that README.md requires."""
-    yield secret("flowplane-backup-store", access_key=store.access_key, secret_key=store.secret_key)
-    yield secret(
-        "flowplane",
-        secret_key=SECRETS["secret_key"](),
-        master_keys=SECRETS["master_keys"](),
-        credential_pepper=SECRETS["credential_pepper"](),
-        metrics_token=METRICS_TOKEN,
-        # A folder in the worker's pod, where the test reads sent mail.
-        email_url="mailbox:///tmp/mail",
-    )
-    for role in ("owner", "app", "system"):
-        password = secrets.token_hex(16)
-        yield secret(
-            f"flowplane-database-{role}", uri=f"postgresql://flowplane_{role}:{password}@trial-postgres:5432/flowplane"
-        )
-    yield secret("flowplane-broker", url=f"redis://:{secrets.token_hex(16)}@trial-redis:6379/0")
-    yield secret("registry", **{".dockerconfigjson": "{}"}) | {"type": "kubernetes.io/dockerconfigjson"}
-    files = {"tls.crt": settings.CA_CERT_FILE, "tls.key": settings.CA_KEY_FILE}
-    yield secret("flowplane-authority", **{name: file.read_text() for name, file in files.items()})
 
 
 @pytest.fixture(scope="module")
@@ -134,19 +85,6 @@ def store(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 @pytest.fixture(scope="module")
 def trial(kubernetes: Kubernetes, helm: str, store: BackupStore) -> Iterator[Namespace]:
     """A complete, ready Flowplane installation."""
-    images = [image for node in kubernetes.get("nodes")["items"] for image in node["status"].get("images", ())]
-    if not any(FLOWPLANE in image["names"] for image in images):
-        pytest.fail(f"No node has the image {FLOWPLANE}: `python -m testbed product` imports it.")
-    flags = ("--kubeconfig", str(kubernetes.kubeconfig), "--namespace", NAMESPACE)
-    namespace = kubernetes.inside(NAMESPACE)
-    run_helm(helm, "uninstall", RELEASE, *flags)
-    kubernetes.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=240s")
-    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
-    kubernetes.apply(
-        json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}})
-    )
-    for obj in all_secrets(store):
-        namespace.kubectl("apply", "-f", "-", objects=json.dumps(obj))
     location = {"endpoint": store.endpoint, "region": store.region, "bucket": store.bucket}
     port = {"port": urlsplit(store.endpoint).port}
     values = merged(
@@ -157,18 +95,10 @@ def trial(kubernetes: Kubernetes, helm: str, store: BackupStore) -> Iterator[Nam
             "networkPolicy": {"backupStore": port},
         },
     )
-    result = run_helm(helm, "install", RELEASE, str(CHART), *flags, values=values)
-    assert result.returncode == 0, result.stderr
-    assert eventually(
-        lambda: all(
-            namespace.get("deployment", name)["status"].get("readyReplicas") == (2 if name == "web" else 1)
-            for name in PROCESSES
-        ),
-        seconds=READY_SECONDS,
-    ), namespace.kubectl("get", "pods")
-    yield namespace
-    run_helm(helm, "uninstall", RELEASE, *flags)
-    kubernetes.kubectl("delete", "namespace", NAMESPACE, "--wait=false")
+    keys = secret("flowplane-backup-store", access_key=store.access_key, secret_key=store.secret_key)
+    with install_product(kubernetes, helm, NAMESPACE, values, keys) as namespace:
+        wait_for_processes(namespace, *PROCESSES)
+        yield namespace
 
 
 def read_mail(trial: Namespace) -> str | None:
