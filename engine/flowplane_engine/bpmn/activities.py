@@ -29,6 +29,10 @@ _USER_TASK_HEADERS = {
     "taskSchedule": ("dueDate", "followUpDate"),
     "formDefinition": ("formKey",),
 }
+_NATIVE_USER_TASK_HEADERS = _USER_TASK_HEADERS | {
+    "formDefinition": ("formKey", "externalReference"),
+    "priorityDefinition": ("priority",),
+}
 _LISTS = {"candidateGroups", "candidateUsers"}
 _VARIABLE = re.compile(r"=\s*(?!(?:null|true|false)\b)(?P<name>[^\W\d]\w*)(?:\.\w+)*")
 
@@ -80,9 +84,8 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
     """Configure an element as a user task: a job with the assignment in its headers."""
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
-    if (form := document.extension(xml, "formDefinition")) is not None:
-        element.job.form_id = document.attribute(form, "formId")
-    for extension_name, names in _USER_TASK_HEADERS.items():
+    element.job.name, element.job.form_id = document.attribute(xml, "name"), read_form_id(xml)
+    for extension_name, names in (_NATIVE_USER_TASK_HEADERS if is_native else _USER_TASK_HEADERS).items():
         extension = document.extension(xml, extension_name)
         for name in names if extension is not None else ():
             text = document.attribute(extension, name)
@@ -91,6 +94,12 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
             if text:
                 value = source.read_value(xml, f"a value for {name}", text)
                 element.job.computed_headers[f"io.camunda.zeebe:{name}"] = value
+
+
+def read_form_id(xml: XmlElement) -> str:
+    """Return the id of the form that a user task or a start event links, or ""."""
+    form = document.extension(xml, "formDefinition")
+    return "" if form is None else document.attribute(form, "formId")
 
 
 def _read_job(source: Source, xml: XmlElement, job_type: Expression) -> Job:
@@ -147,7 +156,6 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
         source.problems.add(xml, "has an output collection, but no output element")
     items = source.read_expression(xml, "an input collection", texts["inputCollection"] or "null")
     result = source.read_expression(xml, "an output element", texts["outputElement"] or "null")
-    own_result = _VARIABLE.fullmatch(result.text) if texts["outputCollection"] else None
     condition = document.child(characteristics, "completionCondition")
     return Loop(
         items=items,
@@ -155,7 +163,7 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
         item_name=texts["inputElement"],
         results_name=texts["outputCollection"],
         result=result,
-        own_result_name=own_result["name"] if own_result else "",
+        own_result_name=find_result_variable(result) if texts["outputCollection"] else "",
         completion_condition=None
         if condition is None or not document.text(condition)
         else source.read_expression(xml, "a completion condition", document.text(condition)),
@@ -163,10 +171,16 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
     )
 
 
+def find_result_variable(result: Expression) -> str:
+    """Return the variable that an output element reads, or "" if it is more than a variable or a property of one."""
+    variable = _VARIABLE.fullmatch(result.text)
+    return variable["name"] if variable else ""
+
+
 def _may_read(xml: XmlElement, name: str) -> bool:
     """Return whether a name appears in any expression within an element."""
     attributes = (text for descendant in xml.iter() for text in descendant.values() if text.lstrip().startswith("="))
-    kinds = "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
+    kinds = "condition", "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
     contents = map(document.text, document.descendants(xml, *kinds))
     word = re.compile(rf"(?<!\w)(?<![^.]\.){re.escape(name)}(?!\w)")
     return any(word.search(text) for text in chain(attributes, contents))

@@ -35,6 +35,7 @@ def complete_graph(draft: Draft) -> None:
         if node is not None:
             node.is_unconditional = _is_unconditional(node)
             node.reads_variables = _reads_variables(node)
+            node.has_conditions = any(catcher.condition is not None for catcher in node.catches)
 
 
 def _find_upstream(draft: Draft, gateway: Element) -> frozenset[Element]:
@@ -71,7 +72,7 @@ def _is_unconditional(element: Element) -> bool:
 
 
 def _reads_variables(element: Element) -> bool:
-    if element.inputs or element.loop is not None or element.call is not None or element.decision is not None:
+    if element.inputs or element.behavior in (Behavior.LOOP, Behavior.AD_HOC, Behavior.CALL, Behavior.DECIDE):
         return True
     if element.job is not None:
         job = element.job

@@ -10,12 +10,15 @@ from __future__ import annotations
 import heapq
 from typing import TYPE_CHECKING, assert_never
 
-from flowplane_engine.core import requests
+from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.catching import EventCatcher
+from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.events import (
     ClockSetBack,
+    ConditionScheduled,
     IncidentReason,
     JobReleased,
     JobRetriesUpdated,
@@ -29,12 +32,20 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.formats import LATEST_FORMAT
-from flowplane_engine.core.instances import NO_VARIABLES, Incident, Job, MessageSubscription, PostponedStep, Timer
+from flowplane_engine.core.instances import (
+    NO_VARIABLES,
+    ConditionSubscription,
+    Incident,
+    Job,
+    MessageSubscription,
+    PostponedStep,
+    Timer,
+)
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
-from flowplane_engine.core.messages import MessageBroker
+from flowplane_engine.core.messages import Correlation, MessageBroker
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.repair import Activation, Repair
+from flowplane_engine.core.repair import Modification, Repair, check_can_end, find_element_instance
 from flowplane_engine.core.snapshot import load_state, save_state
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
@@ -50,7 +61,6 @@ if TYPE_CHECKING:
     from flowplane_engine.dmn.model import Decision
 
 __all__ = [
-    "Activation",
     "CommandRejected",
     "Deployed",
     "DueItemFailed",
@@ -87,7 +97,9 @@ class Engine:
         self._tokens = Tokens(self.state)
         self._catcher = EventCatcher(self._tokens)
         self._messages = MessageBroker(self._tokens, self._catcher)
-        self._execution = Execution(self._tokens, self._catcher, self._messages)
+        self._conditions = Conditions(self._tokens, self._catcher)
+        self._ad_hoc = AdHocSubprocesses(self._tokens)
+        self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher)
         self._repair = Repair(self._tokens, self._catcher)
@@ -146,7 +158,7 @@ class Engine:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.
 
         One call does a limited amount of work, so call again while `next_due` is in the past. `pauses_tokens` defers
-        timers and postponed steps, the only items that can make the state grow.
+        timers, postponed steps and checks, the only items that can make the state grow.
 
         Raises:
             DueItemFailed: an item failed partway.
@@ -155,7 +167,7 @@ class Engine:
         held = []
         while state.due and state.due[0][0] <= state.now and has_budget():
             due, key = heapq.heappop(state.due)
-            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
+            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep | ConditionSubscription):
                 held.append((due, key))
                 continue
             try:
@@ -195,6 +207,12 @@ class Engine:
                     self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
                 else:
                     self._tokens.steps.append((wait.owner, wait.step))
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._conditions.block(wait, IncidentReason.LIMIT, excess)
+                else:
+                    self._tokens.changes.unchecked[key] = wait
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
         """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
@@ -211,6 +229,9 @@ class Engine:
             case PostponedStep():
                 self._tokens.emit(WaitEnded(key))
                 self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                self._conditions.block(wait, IncidentReason.INTERNAL, message)
 
     # Other partitions -------------------------------------------------------------------------------------------------
 
@@ -300,7 +321,7 @@ class Engine:
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,
                 f"The process {process.id!r} has no start event without a trigger: "
-                "a message, timer or signal starts it.",
+                "a message, timer, signal or condition starts it.",
             )
         paths = [self._repair.find_path(process.root, element_id) for element_id in start_at]
         instance = self._tokens.start(process, variables)
@@ -313,26 +334,34 @@ class Engine:
         self._execution.run()
         return instance
 
+    def evaluate_conditions(self, variables: bytes, process_key: int = 0) -> list[ElementInstance]:
+        """Start an instance for each conditional start event that holds, in one version or in all latest ones."""
+        processes = [self._deployments.find_process("", -1, process_key)] if process_key else self.state.latest.values()
+        instances = self._conditions.start_instances(processes, variables)
+        self._execution.run()
+        return instances
+
+    def activate_ad_hoc_elements(
+        self, key: int, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool = False
+    ) -> None:
+        """Activate elements of an ad hoc subprocess, given as (id, variables).
+
+        `key` is that of the subprocess, or of a process instance in which only one active one has these elements.
+        `cancels_remaining` first terminates all that is active in it.
+        """
+        self._ad_hoc.activate(key, elements, cancels_remaining=cancels_remaining)
+        self._execution.run()
+
     def cancel_instance(self, key: int) -> None:
         """Cancel a process instance and everything in it."""
         instance = self._find_process_instance(key)
-        self._check_can_end(instance)
+        check_can_end(instance)
         self._tokens.terminate(instance)
         self._execution.run()
 
-    def modify_instance(self, key: int, activations: Sequence[Activation], terminations: Sequence[int]) -> None:
+    def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
-        instance = self._find_process_instance(key)
-        ends = [self._find_instance(element_key) for element_key in terminations]
-        for end in ends:
-            if end.process_instance is not instance:
-                raise CommandRejected(
-                    RejectionCode.INVALID_ARGUMENT,
-                    f"{end.key} is not an element instance of the process instance {key}.",
-                )
-        if self._repair.would_end(instance, activations, ends):
-            self._check_can_end(instance)
-        self._repair.modify(instance, activations, ends)
+        self._repair.modify(self._find_process_instance(key), modification)
         self._execution.run()
 
     def migrate_instance(self, key: int, target_process_key: int, element_ids: Mapping[str, str]) -> None:
@@ -343,21 +372,13 @@ class Engine:
 
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
-        instance = self._find_instance(scope_key)
+        instance = find_element_instance(self.state, scope_key)
         check_room(instance, variables)
         if is_local:
             self._tokens.write(scope_key, variables)
         else:
             self._tokens.distribute(instance, variables)
         self._execution.run()
-
-    def _find_instance(self, key: int) -> ElementInstance:
-        instance = self.state.instances.get(key)
-        if instance is None or key in self.state.processes:
-            raise CommandRejected(
-                RejectionCode.NOT_FOUND, f"No active element instance has the key {key}: it may have ended."
-            )
-        return instance
 
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.instances.get(key)
@@ -366,15 +387,6 @@ class Engine:
                 RejectionCode.NOT_FOUND, f"No running process instance has the key {key}: it may have ended."
             )
         return instance
-
-    @staticmethod
-    def _check_can_end(instance: ElementInstance) -> None:
-        if instance.parent is not None:
-            raise CommandRejected(
-                RejectionCode.INVALID_STATE,
-                f"The process instance {instance.key} was started by a call activity: "
-                f"to end it, use its parent instance {instance.parent.process_instance.key}.",
-            )
 
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
@@ -435,9 +447,23 @@ class Engine:
                 self._tokens.emit(TimerRepeated(timer.key, self.state.now, timer.repetitions))
             case MessageSubscription() as subscription:
                 self._tokens.new_subscriptions.append(subscription)
+            case ConditionSubscription(due=0) as condition:
+                self._tokens.changes.unchecked[condition.key] = condition
             case None if not incident.wait_key:
                 self._tokens.steps.append((incident.owner, incident.step))
         self._execution.run()
+
+    # User tasks -----------------------------------------------------------------------------------------------------
+
+    def change_user_task(
+        self, key: int, changes: Mapping[str, str], max_format: int = LATEST_FORMAT, *, only_if_unassigned: bool = False
+    ) -> None:
+        """Set attributes of a user task (`core.assignments`); "" removes one."""
+        user_tasks.change_user_task(self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned)
+
+    def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES) -> None:
+        """Complete a user task with its result and continue the process."""
+        self.complete_job(user_tasks.find_user_task(self.state, key).key, variables)
 
     # Messages and signals -------------------------------------------------------------------------------------------
 
@@ -456,6 +482,18 @@ class Engine:
         key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id)
         self._execution.run()
         return key
+
+    def correlate_message(self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES) -> Correlation:
+        """Give a message to those on this partition who wait for it now. `deliver_message` reaches the others."""
+        correlation = self._messages.correlate_now(name, correlation_key, variables)
+        self._execution.run()
+        return correlation
+
+    def deliver_message(self, subscription_key: int, variables: bytes) -> list[int]:
+        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        instance_keys = self._messages.deliver(subscription_key, variables)
+        self._execution.run()
+        return instance_keys
 
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:
         """Deliver a signal to all subscribers and return a key for the client."""

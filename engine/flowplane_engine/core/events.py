@@ -110,14 +110,14 @@ class VariablesSet(Event, tag=6):
 
 
 class LoopStarted(Event, tag=7):
-    """The items that a multi-instance activity repeats for."""
+    """The items that a multi-instance activity repeats for. An ad hoc subprocess begins with none."""
 
     key: int
     items: bytes
 
 
 class LoopItemCompleted(Event, tag=8):
-    """The result of one loop iteration."""
+    """The result of one loop iteration, or of one flow of an ad hoc subprocess."""
 
     key: int
     index: int
@@ -283,7 +283,10 @@ class ElementMigrated(Event, tag=26):
 
 
 class LoopEnded(Event, tag=27):
-    """The completion condition of a multi-instance activity holds: no further item begins."""
+    """The completion condition of a multi-instance activity holds: no further item begins.
+
+    An ad hoc subprocess now completes as soon as nothing is active in it.
+    """
 
     key: int
 
@@ -359,6 +362,31 @@ class ResourceDeployed(Event, tag=37):
     """A version of a DMN file or a form. Its key is higher than those of its decisions."""
 
     resource: AddResource
+
+
+# Only data of format 4 or later has the following events.
+
+
+class JobHeadersChanged(Event, tag=38):
+    """A user task was assigned or changed. These are all of its headers."""
+
+    key: int
+    headers: bytes
+
+
+class ConditionSubscribed(Event, tag=39):
+    """The owner waits for the condition of `element`."""
+
+    key: int
+    owner_key: int
+    element: int
+
+
+class ConditionScheduled(Event, tag=40):
+    """The check of a condition is postponed until `due`. With 0, it is no longer postponed."""
+
+    key: int
+    due: int
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.events import IncidentReason, Step
 
 T = TypeVar("T")
@@ -19,7 +19,10 @@ NO_INSTANCES: dict[int, ElementInstance] = {}
 
 
 class LoopProgress:
-    """The items of a multi-instance activity, and the results so far. Once it has ended no further item begins."""
+    """The items of a multi-instance activity, and the results so far. Once it has ended no further item begins.
+
+    An ad hoc subprocess has one without items.
+    """
 
     __slots__ = ("has_ended", "items", "results", "size_of_results")
 
@@ -30,7 +33,9 @@ class LoopProgress:
         self.size_of_results = sum(map(len, self.results))
 
     def set_result(self, index: int, result: bytes) -> None:
-        """Keep the result of one item."""
+        """Keep the result of one item, or add one after the last."""
+        if index == len(self.results):
+            self.results.append(b"")
         self.size_of_results += len(result) - len(self.results[index])
         self.results[index] = result
 
@@ -286,6 +291,28 @@ class SignalSubscription(_Wait):
         self.name = name
 
 
+class ConditionSubscription(_Wait):
+    """Waits for the condition of `element`. It is `due` while a check is postponed."""
+
+    __slots__ = ("element",)
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element) -> None:
+        super().__init__(key, owner)
+        self.element = element
+
+    @property
+    def condition(self) -> Condition:
+        """What it waits for."""
+        condition = self.element.condition
+        assert condition is not None
+        return condition
+
+    @property
+    def incident(self) -> Incident | None:
+        """The open incident of its last check."""
+        return next((it for it in self.owner.waits if isinstance(it, Incident) and it.wait_key == self.key), None)
+
+
 class Incident(_Wait):
     """Blocks its owner until resolved. Then `step` is retried, or the job or timer `wait_key` resumes."""
 
@@ -311,8 +338,8 @@ class PostponedStep(_Wait):
         self.step = step
 
 
-Wait: TypeAlias = Job | Timer | MessageSubscription | SignalSubscription | Incident | PostponedStep
-Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription
+Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
+Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
 
 
 class Message:

@@ -10,10 +10,13 @@ import heapq
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.instances import (
+    ConditionSubscription,
     ElementInstance,
     Incident,
     Job,
@@ -32,7 +35,7 @@ from flowplane_engine.core.resources import Resources
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.requests import Subscribe
 
 _Name = TypeVar("_Name")
@@ -73,8 +76,11 @@ class State:
 
         # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
         self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
+        self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: dict[tuple[str, str], dict[int, MessageSubscription]] = {}
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
+        # By each scope whose variables they see, so that a write need not search the instances in its scope.
+        self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
         # By name and correlation key.
         self.buffered_messages: dict[tuple[str, str], dict[int, Message]] = {}
         # Name, correlation key and the client's id -> the last message with them.
@@ -120,10 +126,13 @@ class State:
             e.JobFailed: self._fail_job,
             e.JobRetriesUpdated: self._update_retries,
             e.JobDeadlineUpdated: self._update_deadline,
+            e.JobHeadersChanged: self._change_headers,
             e.TimerStarted: self._start_timer,
             e.TimerRepeated: self._repeat_timer,
             e.MessageSubscribed: self._subscribe_to_message,
             e.SignalSubscribed: self._subscribe_to_signal,
+            e.ConditionSubscribed: self._subscribe_to_condition,
+            e.ConditionScheduled: self._schedule_condition,
             e.IncidentRaised: self._raise_incident,
             e.StepPostponed: self._postpone_step,
             e.WaitEnded: self._end_wait,
@@ -217,6 +226,10 @@ class State:
             parent.remove_child(instance)
             if event.how is e.Exit.KEPT:
                 instance.forget_progress()
+                if parent.element.behavior is Behavior.AD_HOC_FLOW:
+                    # Any flow of the subprocess can compensate it, also after its own flow has ended.
+                    assert parent.parent is not None
+                    parent = instance.parent = parent.parent
                 parent.keep(instance)
 
     def _set_variables(self, event: e.VariablesSet) -> None:
@@ -268,15 +281,24 @@ class State:
         match wait:
             case Job():
                 self._hide_job(wait)
+                self.user_tasks.pop(wait.key, None)
             case MessageSubscription():
                 _discard(self.message_subscriptions, (wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
                 _discard(self.signal_subscriptions, wait.name, wait.key)
+            case ConditionSubscription():
+                for scope in documents.scopes_of(wait.owner):
+                    by_condition = self.condition_subscriptions[scope.key]
+                    _discard(by_condition, wait.condition, wait.key)
+                    if not by_condition:
+                        del self.condition_subscriptions[scope.key]
 
     def _create_job(self, event: e.JobCreated) -> None:
         job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
         self._add_wait(job)
         self._offer_job(job)
+        if job.type == NATIVE_USER_TASK_TYPE:
+            self.user_tasks[job.key] = job
 
     def _activate_job(self, event: e.JobActivated) -> None:
         job = self._job(event.key)
@@ -302,6 +324,9 @@ class State:
 
     def _update_deadline(self, event: e.JobDeadlineUpdated) -> None:
         self._set_due(self._job(event.key), event.deadline)
+
+    def _change_headers(self, event: e.JobHeadersChanged) -> None:
+        self._job(event.key).own_headers = event.headers
 
     def _job(self, key: int) -> Job:
         job = self.waits[key]
@@ -339,6 +364,19 @@ class State:
         subscription = SignalSubscription(event.key, owner, _element_of(owner, event.element), event.name)
         self._add_wait(subscription)
         self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
+
+    def _subscribe_to_condition(self, event: e.ConditionSubscribed) -> None:
+        owner = self.instances[event.owner_key]
+        subscription = ConditionSubscription(event.key, owner, _element_of(owner, event.element))
+        self._add_wait(subscription)
+        self._index_condition(subscription)
+
+    def _index_condition(self, wait: ConditionSubscription) -> None:
+        for scope in documents.scopes_of(wait.owner):
+            self.condition_subscriptions.setdefault(scope.key, {}).setdefault(wait.condition, {})[wait.key] = wait
+
+    def _schedule_condition(self, event: e.ConditionScheduled) -> None:
+        self._set_due(self.waits[event.key], event.due)
 
     def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
         self.last_key = event.key
@@ -404,14 +442,14 @@ class State:
 
     # Due items --------------------------------------------------------------------------------------------------------
 
-    def _set_due(self, wait: Job | Timer | PostponedStep, due: int) -> None:
+    def _set_due(self, wait: Wait, due: int) -> None:
         wait.due = due
         if due:
             self._add_due(due, wait.key)
 
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         for wait in self.waits.values():
-            if isinstance(wait, Job | Timer | PostponedStep) and wait.due:
+            if wait.due:
                 # 0 would mean never.
                 wait.due = max(wait.due - event.milliseconds, 1)
         for message in self.messages.values():
@@ -434,13 +472,18 @@ class State:
         """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
         for wait in self.waits.values():
             match wait:
-                case Job() if not wait.is_active and not wait.is_blocked and not wait.due:
-                    self._offer_job(wait)
+                case Job():
+                    if not wait.is_active and not wait.is_blocked and not wait.due:
+                        self._offer_job(wait)
+                    if wait.type == NATIVE_USER_TASK_TYPE:
+                        self.user_tasks[wait.key] = wait
                 case MessageSubscription():
                     index = self.message_subscriptions.setdefault((wait.name, wait.correlation_key), {})
                     index[wait.key] = wait
                 case SignalSubscription():
                     self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
+                case ConditionSubscription():
+                    self._index_condition(wait)
         for instance in self.instances.values():
             if instance.correlation_key:
                 self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key

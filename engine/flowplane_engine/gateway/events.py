@@ -1,4 +1,4 @@
-"""Calls for messages and signals."""
+"""Calls for messages, signals and conditions."""
 
 from __future__ import annotations
 
@@ -10,6 +10,13 @@ from flowplane_engine.gateway.arguments import (
     invalid_argument,
     limit_duration,
     read_variables,
+)
+from flowplane_engine.gateway.own_protocol import (
+    ConditionEvaluation,
+    MessageCorrelation,
+    Receivers,
+    StartedInstances,
+    VariablesFor,
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rpc import RpcStatus
@@ -39,6 +46,18 @@ class EventCalls:
         )
         return gateway.PublishMessageResponse(key=key, tenantId=DEFAULT_TENANT)
 
+    async def correlate_message(self, request: MessageCorrelation) -> Receivers:
+        """Give a message to those on this partition who wait for it, and name those on other partitions."""
+        correlation = await self._partition.submit(
+            self._partition.engine.correlate_message, request.name, request.correlation_key, request.variables
+        )
+        return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)
+
+    async def deliver_message(self, request: VariablesFor) -> Receivers:
+        """Give a message to a subscription, if that still waits."""
+        engine = self._partition.engine
+        return Receivers(await self._partition.submit(engine.deliver_message, request.key, request.variables))
+
     async def broadcast_signal(self, request: gateway.BroadcastSignalRequest) -> gateway.BroadcastSignalResponse:
         """Broadcast a signal."""
         check_tenant(request.tenantId, RpcStatus.NOT_FOUND)
@@ -47,3 +66,9 @@ class EventCalls:
         variables = read_variables(request.variables)
         key = await self._partition.submit(self._partition.engine.broadcast_signal, request.signalName, variables)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
+
+    async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:
+        """Start the processes whose conditional start events hold for these variables."""
+        engine = self._partition.engine
+        instances = await self._partition.submit(engine.evaluate_conditions, request.variables, request.process_key)
+        return StartedInstances([(instance.element.process.key, instance.key) for instance in instances])

@@ -11,8 +11,8 @@ path, and `when` gives the next flow a condition:
         [boundary("late", "insure", timer("PT5M"), interrupting=False), service_task("remind"), end("reminded")],
     )
 
-Events are made by `message`, `signal`, `timer`, `error`, `escalation`, `compensation`, `terminate` and `link`.
-The same calls give the same file.
+Events are made by `message`, `signal`, `timer`, `condition`, `error`, `escalation`, `compensation`, `terminate` and
+`link`. The same calls give the same file.
 """
 
 from __future__ import annotations
@@ -144,6 +144,12 @@ def timer(duration=None, date=None, cycle=None):
     return Part("", tag("timerEventDefinition", content))
 
 
+def condition(text, names=None, events=None):
+    """`names` and `events` filter the changes of variables."""
+    settings = tag("zeebe:conditionalFilter", variableNames=names, variableEvents=events) if names or events else ""
+    return Part("", tag("conditionalEventDefinition", extension(settings) + tag("condition", escape(text))))
+
+
 def _defined(kind, key, content="", **attributes):
     """Return an event whose name or code is in a top-level definition."""
     definition_id = f"{kind}-{crc32(key.encode())}"
@@ -164,9 +170,10 @@ def service_task(element_id, job_type=None, retries=None, kind="serviceTask", **
     return element(kind, element_id, extensions=job + options.pop("extensions", ""), **options)
 
 
-def user_task(element_id, native=False, assignment=None, schedule=None, form=None, **options):
+def user_task(element_id, native=False, assignment=None, schedule=None, form=None, priority=None, **options):
     """Return a user task; `assignment`, `schedule` and `form` hold the attributes of its extensions."""
     details = {"assignmentDefinition": assignment, "taskSchedule": schedule, "formDefinition": form}
+    details["priorityDefinition"] = priority and {"priority": priority}
     extensions = tag("zeebe:userTask") if native else ""
     extensions += "".join(tag(f"zeebe:{kind}", **values) for kind, values in details.items() if values)
     return element("userTask", element_id, extensions=extensions, **options)
@@ -196,6 +203,13 @@ def subprocess(element_id, *path, **options):
 
 def event_subprocess(element_id, *path, **options):
     return _scope("subProcess", element_id, path, triggeredByEvent=True, **options)
+
+
+def ad_hoc(element_id, *path, active=None, results=None, result=None, until=None, extensions="", **options):
+    """Return an ad hoc subprocess; `active` gives the ids of the elements to activate."""
+    extensions += tag("zeebe:adHoc", activeElementsCollection=active, outputCollection=results, outputElement=result)
+    last = [] if until is None else [[Part("", tag("completionCondition", escape(until)))]]
+    return _scope("adHocSubProcess", element_id, (*path, *last), extensions=extensions, **options)
 
 
 def loop(items, item=None, results=None, result=None, sequential=False, until=None):

@@ -3,9 +3,11 @@
 import json
 from math import inf
 
+from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
+from flowplane_engine.core.repair import Activation, Modification
 
 NOON = 1_800_000_000_000
 
@@ -58,6 +60,13 @@ class Scenario:
 
     def signal(self, name, variables=None):
         return self.do(self.engine.broadcast_signal, name, json.dumps(variables or {}).encode())
+
+    def set(self, key, **variables):
+        self.do(self.engine.set_variables, key, json.dumps(variables).encode())
+
+    def activate(self, key, element_id, variables=()):
+        """Put a token at an element, as an operator does."""
+        self.do(self.engine.modify_instance, key, Modification([Activation(element_id, variables)]))
 
     def take(self, job_type, limit=1):
         """Activate jobs as a worker does."""
@@ -134,6 +143,9 @@ class Scenario:
         step = Step.CONTINUE if instance.is_compensating else Step.BEGIN
         if instance.parent and any(getattr(wait, "step", None) is step for wait in instance.parent.waits):
             is_runnable = False
+        if instance.element.behavior is Behavior.AD_HOC and instance.loop and not instance.loop.has_ended:
+            # It waits for a client to activate an element.
+            return True
         return is_definition or instance.children or instance.waits or instance.arrived_flows or not is_runnable
 
 
@@ -141,8 +153,12 @@ def indexes(state):
     """Return the indexes of a state in comparable form."""
     return {
         "ready": {kind: sorted(jobs) for kind, jobs in state.ready_jobs.items()},
+        "user tasks": sorted(state.user_tasks),
         "messages": {name: sorted(entries) for name, entries in state.message_subscriptions.items()},
         "signals": {name: sorted(entries) for name, entries in state.signal_subscriptions.items()},
+        "conditions": {
+            key: sorted(map(sorted, entries.values())) for key, entries in state.condition_subscriptions.items()
+        },
         "kept": {name: sorted(entries) for name, entries in state.buffered_messages.items()},
         "ids": {name: message.key for name, message in state.message_ids.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
