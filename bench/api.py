@@ -39,6 +39,7 @@ from embedded.scratch import free_port
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import HYPERCORN
 from embedded.testbench import Testbench
+from provisioning.catalogue import CURRENT_RELEASE
 
 ROWS, PAIRS = 1_000_000, 9
 CONNECTIONS = 4
@@ -204,7 +205,7 @@ class _Figures:
 
     def _creation(self, path: str, caller: Mapping[str, str]) -> _HttpCall:
         body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-        return _HttpCall("POST", path, caller["token"], json.dumps({**body, "release": "1.2.0"}).encode())
+        return _HttpCall("POST", path, caller["token"], json.dumps({**body, "release": CURRENT_RELEASE}).encode())
 
     def _gets(self, path: str) -> _Load:
         request = _HttpCall("GET", f"{path}/{self._cluster}", self._large["token"])

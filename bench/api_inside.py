@@ -37,6 +37,7 @@ from bench.pairs import Stalls, interleaved, ratio_of, spread  # noqa: E402
 from billing.models import Plan, Subscription  # noqa: E402
 from config.wsgi import Application  # noqa: E402
 from provisioning import selectors  # noqa: E402
+from provisioning.catalogue import CURRENT_RELEASE  # noqa: E402
 from provisioning.models import Cluster  # noqa: E402
 from provisioning.workqueue import PENDING_KEY  # noqa: E402
 from tenants import services, tokens  # noqa: E402
@@ -208,7 +209,7 @@ def send(application: WSGIHandler, request: BenchRequest) -> TimedResponse:
 def create_request(path: str, caller: Caller, **options: Any) -> BenchRequest:
     """Return a request that creates a cluster with a unique name."""
     body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-    return BenchRequest("POST", path, caller, {**body, "release": "1.2.0"}, **options)
+    return BenchRequest("POST", path, caller, {**body, "release": CURRENT_RELEASE}, **options)
 
 
 def list_request(path: str, caller: Caller, position: PagePosition, **options: Any) -> BenchRequest:

@@ -93,12 +93,14 @@ DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="l
 RELEASES = (
     ReleaseEntry("1.0.0", is_offered=False),
     ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
-    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",)),
+    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
+    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0")),
 )
+CURRENT_RELEASE = RELEASES[-1].version
 
 CHANNELS = (
-    ChannelEntry("stable", "Stable", default_release="1.2.0", releases=("1.2.0",)),
-    ChannelEntry("next", "Next", default_release="1.2.0", releases=("1.2.0",)),
+    ChannelEntry("stable", "Stable", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
+    ChannelEntry("next", "Next", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).

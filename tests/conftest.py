@@ -33,6 +33,7 @@ from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
 from tenants.roles import Role
 from tenants.scoping import leave_scope
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_credential, make_organization, make_person, sign_in_with_factor
 from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
@@ -74,9 +75,9 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
 
 
 def add_later_release() -> None:
-    """Add release 1.2.1 to the `next` channel, with a rolling upgrade from 1.2.0."""
-    paths = {"upgrades_from": ["1.2.0"], "rolls_from": ["1.2.0"]}
-    later, _ = Release.objects.get_or_create(version="1.2.1", defaults=paths)
+    """Add a later release to the `next` channel, with a rolling upgrade from the current one."""
+    paths = {"upgrades_from": [CURRENT_RELEASE], "rolls_from": [CURRENT_RELEASE]}
+    later, _ = Release.objects.get_or_create(version=LATER_RELEASE, defaults=paths)
     channel = Channel.objects.get(pk="next")
     channel.releases.add(later)
     Channel.objects.filter(pk="next").update(default_release=later)

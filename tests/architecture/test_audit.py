@@ -20,6 +20,7 @@ from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import RestClient, WebClient, set_role
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_invitation, make_person
 from tests.provisioning.rows import make_healthy, put_on_former_engine
 
@@ -63,13 +64,13 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
     "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
-    "/clusters/<uuid:cluster_id>/upgrade": {"release": "1.2.1"},
+    "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
         "region": "pretend",
         "plan_type": "small",
-        "release": "stable/1.2.0",
+        "release": f"stable/{CURRENT_RELEASE}",
     },
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
@@ -104,7 +105,7 @@ def prepare_cluster(acorns: TenantResources, route: Route) -> dict[str, str]:
     elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action == "upgrade":
-        Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.2.1"))
+        Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids

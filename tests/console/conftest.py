@@ -8,6 +8,7 @@ from provisioning import selectors, services
 from provisioning.models import Region
 from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 
 # These tests never reconcile, so the region's backend is never called.
@@ -31,4 +32,10 @@ def orders(alice: Person) -> ClusterDetail:
 @pytest.fixture
 def form_data() -> dict[str, str]:
     """Return valid data for the new cluster form."""
-    return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.2.0"}
+    return {
+        "name": "payments",
+        "stage": "dev",
+        "region": REGION,
+        "plan_type": "small",
+        "release": f"stable/{CURRENT_RELEASE}",
+    }

@@ -17,6 +17,7 @@ from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
 from tests.console.pages import clusters, operations, page, text_of
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.rows import make_backup, make_healthy
 
@@ -207,9 +208,15 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     assert "Medium" not in text
     form = response.context["form"]
     assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
-    assert ("next/1.2.1", "Next: 1.2.1, to test the upgrade") in form.fields["release"].choices
-    assert form.initial["release"] == "stable/1.2.0"
-    form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.2.0"}
+    assert (f"next/{LATER_RELEASE}", f"Next: {LATER_RELEASE}, to test the upgrade") in form.fields["release"].choices
+    assert form.initial["release"] == f"stable/{CURRENT_RELEASE}"
+    form_data = {
+        "name": "copy",
+        "stage": "dev",
+        "region": "nowhere",
+        "plan_type": "small",
+        "release": f"stable/{CURRENT_RELEASE}",
+    }
     form_data |= {"from_backup": str(backup.pk)}
     preview = session.post(page("cluster_preview"), form_data).content.decode()
     assert "Download the backup" in preview

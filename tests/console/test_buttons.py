@@ -12,11 +12,12 @@ from provisioning.spec import ClusterRequest
 from tests.console.buttons import refusal_of, shown_buttons
 from tests.console.conftest import REGION
 from tests.console.pages import page
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.rows import make_backup, make_healthy
 
 
 def request(name, **fields):
-    return ClusterRequest(name, "dev", REGION, "small", "next", "1.2.0", **fields)
+    return ClusterRequest(name, "dev", REGION, "small", "next", CURRENT_RELEASE, **fields)
 
 
 def protect(owner, backup):
@@ -45,7 +46,7 @@ SITUATIONS = {
     "protected while creating": (protect_during_creation, {"Delete", "Cancel operation", "Back up now"}),
     "suspending": (lambda owner, backup: services.suspend_cluster(**owner), {"Upgrade", "Back up now"}),
     "backing up": (lambda owner, backup: services.back_up_cluster(**owner), {"Back up now"}),
-    "upgrading": (lambda owner, backup: services.upgrade_cluster(**owner, release="1.2.1"), BLOCKED_BY_ROLLOUT),
+    "upgrading": (lambda owner, backup: services.upgrade_cluster(**owner, release=LATER_RELEASE), BLOCKED_BY_ROLLOUT),
     "restoring": (
         lambda owner, backup: services.restore_backup(**owner, backup_id=backup.pk),
         BLOCKED_BY_ROLLOUT | {"Upgrade", "Delete"},
@@ -78,7 +79,7 @@ def test_buttons_agree_with_services(browser, alice, name):
         page("cluster", cluster.pk): {
             "Resume": partial(services.resume_cluster, **owner),
             "Undo deletion": partial(services.undo_deletion, **owner),
-            "Upgrade": partial(services.upgrade_cluster, **owner, release="1.2.1"),
+            "Upgrade": partial(services.upgrade_cluster, **owner, release=LATER_RELEASE),
             "Resize": partial(services.resize_cluster, **owner, size="small-plus"),
             "Suspend": partial(services.suspend_cluster, **owner),
             "Revoke access": partial(services.revoke_access, **owner),

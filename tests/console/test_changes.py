@@ -14,6 +14,7 @@ from provisioning.spec import ClusterRequest
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
 from tests.console.pages import clusters, operations, page, text_of
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.rows import make_healthy
 
@@ -23,7 +24,7 @@ Browser = Callable[[Person], WebClient]
 @pytest.fixture
 def healthy(alice: Person) -> Cluster:
     """Create a healthy cluster for Alice on a channel with a newer release."""
-    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.2.0")
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", CURRENT_RELEASE)
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -32,7 +33,7 @@ def test_resize_and_upgrade_are_shown_only_when_available(browser: Browser, alic
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
-    Release.objects.filter(pk="1.2.1").update(is_offered=False)
+    Release.objects.filter(pk=LATER_RELEASE).update(is_offered=False)
     Size.objects.filter(partitions=1).update(is_offered=False)
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) not in text
@@ -71,23 +72,23 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert "Downtime:" in text
     assert "rolls back automatically to the previous release" in text
     assert operations(alice).count() == 1
-    without_backup = {"generation": 1, "release": "1.2.1", "without_backup": "on"}
+    without_backup = {"generation": 1, "release": LATER_RELEASE, "without_backup": "on"}
     preview = session.post(page("cluster_upgrade_preview", healthy.pk), without_backup).content.decode()
     assert "Create a backup" not in preview
     assert "<title>" not in preview
     full_page = session.post(url, {**without_backup, "foresee": "yes"}).content.decode()
     assert "Create a backup" not in full_page
     assert operations(alice).count() == 1
-    response = session.post(url, {"generation": 1, "release": "1.2.1", "accept": "yes"})
+    response = session.post(url, {"generation": 1, "release": LATER_RELEASE, "accept": "yes"})
     assert response.headers["Location"] == page("cluster", healthy.pk)
     upgrade = operations(alice).latest("created_at")
     assert upgrade.kind == OperationKind.UPGRADE
     assert healthy.backups.get().state == BackupState.PENDING
     text = text_of(session, page("cluster", healthy.pk))
-    assert "upgrading from 1.2.0" in text
+    assert f"upgrading from {CURRENT_RELEASE}" in text
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
     assert page("cluster_suspend", healthy.pk) not in text
-    assert "1.2.0 → 1.2.1" in text_of(session, page("operation", upgrade.pk))
+    assert f"{CURRENT_RELEASE} → {LATER_RELEASE}" in text_of(session, page("operation", upgrade.pk))
 
 
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:

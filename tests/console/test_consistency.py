@@ -12,13 +12,14 @@ from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.console.conftest import REGION
 from tests.console.pages import Browser, page, text_of
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.rows import make_backup, make_healthy
 
 
 @pytest.fixture
 def healthy(alice: Person) -> Cluster:
-    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.2.0")
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", CURRENT_RELEASE)
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -26,7 +27,7 @@ def start_operation(kind: str, person: Person, cluster: Cluster) -> Operation:
     if kind == "restore":
         return services.restore_backup(actor=person.actor, cluster_id=cluster.pk, backup_id=make_backup(cluster).pk)
     if kind == "upgrade":
-        return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.2.1")
+        return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release=LATER_RELEASE)
     return services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
 
 
@@ -99,7 +100,7 @@ def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, al
         "large",
     ]
     assert [label for _, label in fields["release"].choices] == [
-        "Stable: 1.2.0 (default)",
-        "Next: 1.2.1",
-        "Next: 1.2.0 (older)",
+        f"Stable: {CURRENT_RELEASE} (default)",
+        f"Next: {LATER_RELEASE}",
+        f"Next: {CURRENT_RELEASE} (older)",
     ]

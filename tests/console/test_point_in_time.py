@@ -27,12 +27,13 @@ from tests.conftest import WebClient
 from tests.console.buttons import refusal_of, shown_buttons
 from tests.console.conftest import REGION
 from tests.console.pages import Browser, page, text_of
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_membership, make_organization, make_person
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_healthy
 
 START = timezone.now().replace(second=0, microsecond=0) - timedelta(hours=6)
-COPY = {"name": "copy", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.2.0"}
+COPY = {"name": "copy", "stage": "dev", "region": REGION, "plan_type": "small", "release": f"stable/{CURRENT_RELEASE}"}
 
 
 def minute(number: float) -> datetime:

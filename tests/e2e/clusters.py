@@ -10,12 +10,13 @@ from uuid import UUID
 from embedded.http_client import wait_for
 from embedded.store import BUCKET
 from provisioning.backends.local.layout import RegionFolder
+from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient
 
-LATER_RELEASES = """
+LATER_RELEASES = f"""
 from provisioning.models import Channel
-for version in ("1.2.1", "1.2.2"):
-    defaults = {"upgrades_from": ["1.2.0"], "rolls_from": ["1.2.0"]}
+for version in ({LATER_RELEASE!r}, {BROKEN_RELEASE!r}):
+    defaults = dict.fromkeys(("upgrades_from", "rolls_from"), [{CURRENT_RELEASE!r}])
     Channel.objects.get(pk="next").releases.get_or_create(version=version, defaults=defaults)
 """
 

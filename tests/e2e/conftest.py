@@ -11,17 +11,19 @@ from embedded.engine import provide_engine
 from embedded.machine import running
 from embedded.scratch import temporary_folder
 from tests.e2e.stack import Stack, temporary_machine
+from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
 
 
 @contextlib.contextmanager
 def later_releases(machine):
-    """Install the same engine as 1.2.1, and as 1.2.2 a program that exits immediately."""
+    """Install the same engine as `LATER_RELEASE`, and as `BROKEN_RELEASE` a program that exits immediately."""
     with temporary_folder() as folder, pytest.MonkeyPatch.context() as patch:
-        broken = folder / "1.2.2"
+        broken = folder / BROKEN_RELEASE
         broken.mkdir()
         broken.chmod(0o755)
         (broken / "flowplane-engine").symlink_to("/bin/false")
-        patch.setenv("FLOWPLANE_ENGINE_RELEASES", f"{provide_engine(machine.home.cache, version='1.2.1')},{broken}")
+        later = provide_engine(machine.home.cache, version=LATER_RELEASE)
+        patch.setenv("FLOWPLANE_ENGINE_RELEASES", f"{later},{broken}")
         yield
 
 

@@ -10,6 +10,7 @@ import pytest
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
 from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_tasks, running_cluster, steps_of
+from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -111,18 +112,20 @@ def test_a_second_backup_adds_only_the_log_and_outlives_the_first(stack, custome
 
 
 def test_a_failed_upgrade_rolls_back_and_a_successful_one_leaves_a_backup(stack, customer, cluster):
-    assert "is rolled back to 1.2.0" in cluster.fail("upgrade", release="1.2.2", without_backup=True)
-    assert cluster.healthy()["release"] == "1.2.0"
+    assert f"is rolled back to {CURRENT_RELEASE}" in cluster.fail(
+        "upgrade", release=BROKEN_RELEASE, without_backup=True
+    )
+    assert cluster.healthy()["release"] == CURRENT_RELEASE
     assert cluster.client.list_waiting() == {1, 2}
 
-    preview = cluster.request("upgrade?dry_run=true", release="1.2.1")
-    assert steps_of(cluster.change("upgrade", release="1.2.1")) == steps_of(preview)
-    assert '"1.2.1"' in (cluster.data / "origin.json").read_text()
+    preview = cluster.request("upgrade?dry_run=true", release=LATER_RELEASE)
+    assert steps_of(cluster.change("upgrade", release=LATER_RELEASE)) == steps_of(preview)
+    assert f'"{LATER_RELEASE}"' in (cluster.data / "origin.json").read_text()
     assert cluster.client.complete_waiting() == {1, 2}
 
     (before,) = cluster.backups()
-    assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", "1.2.0")
-    with running_cluster(stack, customer, from_backup=before["id"], release="1.2.0") as copy:
+    assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", CURRENT_RELEASE)
+    with running_cluster(stack, customer, from_backup=before["id"], release=CURRENT_RELEASE) as copy:
         assert copy.client.complete_waiting() == {1, 2}
     cluster.change("restore-backup", backup=before["id"])
     assert cluster.client.complete_waiting() == {1, 2}

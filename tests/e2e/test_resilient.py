@@ -19,6 +19,7 @@ from provisioning.enums import StepKind
 from tests.e2e import canaries
 from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, running_cluster, steps_of
 from tests.e2e.stack import TIMEOUT_SECONDS
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -188,12 +189,12 @@ def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger)
 
 def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engine, ledger):
     with ledger.under_load(engine):
-        roll(cluster, "upgrade", release="1.2.1")
+        roll(cluster, "upgrade", release=LATER_RELEASE)
 
     (backup,) = cluster.backups()
-    assert (backup["reason"], backup["state"], backup["release"]) == ("before_upgrade", "completed", "1.2.0")
-    assert {EngineRecord.read(node).release for node in cluster.folder.nodes()} == {"1.2.1"}
-    assert cluster.healthy()["release"] == "1.2.1"
+    assert (backup["reason"], backup["state"], backup["release"]) == ("before_upgrade", "completed", CURRENT_RELEASE)
+    assert {EngineRecord.read(node).release for node in cluster.folder.nodes()} == {LATER_RELEASE}
+    assert cluster.healthy()["release"] == LATER_RELEASE
 
 
 def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(stack, cluster, engine, ledger, beginning):

@@ -7,6 +7,7 @@ import subprocess
 from embedded.engine import provide_engine
 from embedded.home import locate, service_account
 from embedded.processes import run
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 
 
 def provide(version=None):
@@ -24,7 +25,7 @@ def test_the_service_user_runs_a_node_from_the_release_alone():
         account=service_account(),
     )
 
-    assert output.strip() == release.name.split("-")[0] == "1.2.0"
+    assert output.strip() == release.name.split("-")[0] == CURRENT_RELEASE
 
 
 def test_release_is_immutable_and_built_once():
@@ -37,8 +38,8 @@ def test_release_is_immutable_and_built_once():
 
 
 def test_the_same_code_can_be_built_as_a_later_release():
-    later = provide("1.2.1")
+    later = provide(LATER_RELEASE)
 
     assert later.parent == provide().parent
-    assert later.name.startswith("1.2.1-")
-    assert subprocess.check_output([later / "flowplane-engine", "--version"], text=True) == "1.2.1\n"
+    assert later.name.startswith(f"{LATER_RELEASE}-")
+    assert subprocess.check_output([later / "flowplane-engine", "--version"], text=True) == f"{LATER_RELEASE}\n"

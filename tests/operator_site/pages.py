@@ -13,6 +13,7 @@ from provisioning.models import Orphan, Region
 from provisioning.services import orphans
 from tenants.admin.display import page_of
 from tests.conftest import WebClient
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 
 
@@ -20,7 +21,7 @@ def make_orphan(alice: Person, **overrides: str) -> Orphan:
     """Create an orphan whose manifest names the Acorn organization."""
     manifest = {
         "organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small",
-        "channel": "stable", "release": "1.2.0", "partitions": "1", "data_epoch": "0", **overrides,
+        "channel": "stable", "release": CURRENT_RELEASE, "partitions": "1", "data_epoch": "0", **overrides,
     }  # fmt: skip
     found = FoundCluster(uuid4(), manifest=manifest, parts=("a running engine", "a folder of 3 MB"))
     orphans.record_found(Region.objects.get(slug="pretend"), [found])

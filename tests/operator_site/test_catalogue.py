@@ -13,6 +13,7 @@ from provisioning.catalogue import SIZE_RANGES
 from provisioning.models import Channel, Region, Release, Size
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.operator_site.pages import add, change, initial_form_data
 
 pytestmark = pytest.mark.django_db
@@ -28,9 +29,18 @@ GOOD = {
         "memory_mib": 256,
         "disk_mib": 128,
     },
-    Release: {"version": "1.2.7-rc.1", "upgrades_from": "1.2.0, 1.2.1", "rolls_from": "1.2.1"},
+    Release: {
+        "version": f"{patch_release(7)}-rc.1",
+        "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}",
+        "rolls_from": LATER_RELEASE,
+    },
     Region: {"slug": "new", "name": "New", "backend": "kubernetes", "domain": "engines.example"},
-    Channel: {"slug": "new", "name": "New", "default_release": "1.2.0", "releases": ["1.2.0", "8.5.8", "1.10.0"]},
+    Channel: {
+        "slug": "new",
+        "name": "New",
+        "default_release": CURRENT_RELEASE,
+        "releases": [CURRENT_RELEASE, "8.5.8", "1.10.0"],
+    },
     Plan: {"slug": "new", "name": "New", "max_clusters": 1, "max_members": 1, "max_credentials_per_cluster": 1},
 }
 BAD = {
@@ -52,7 +62,7 @@ BAD = {
         "backend": ["local"],
         "domain": ["https://a.example/", "a.example:443", "*.example", "A.example", "a..example", "192.0.2.1"],
     },
-    Channel: {"default_release": ["1.2.1", "8.5.8", "1.10.0", ""], "releases": [[]]},
+    Channel: {"default_release": [LATER_RELEASE, "8.5.8", "1.10.0", ""], "releases": [[]]},
     Plan: {"max_members": [0], "max_credentials_per_cluster": [0]},
 }
 
@@ -105,7 +115,7 @@ def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_
     former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
     channel = Channel.objects.create(slug="old", name="Old", default_release=former)
 
-    assert not change(site, channel, name="Older", releases=["1.2.0"], default_release="1.2.0")
+    assert not change(site, channel, name="Older", releases=[CURRENT_RELEASE], default_release=CURRENT_RELEASE)
     for row, flag in ((size, "is_offered"), (region, "is_open"), (former, "is_offered")):
         assert not change(site, row, name="Renamed")
         assert not change(site, row, **{flag: ""})
@@ -125,8 +135,8 @@ def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
 
 
 def test_a_channel_cannot_lose_its_default_release(site):
-    assert "default of the channel" in str(change(site, Release.objects.get(pk="1.2.1"), is_offered=""))
-    assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=["1.2.0"]))
+    assert "default of the channel" in str(change(site, Release.objects.get(pk=LATER_RELEASE), is_offered=""))
+    assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=[CURRENT_RELEASE]))
 
 
 def test_bootstrap_rejects_invalid_domains():

@@ -18,6 +18,7 @@ from provisioning.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent
+from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_organization
 from tests.operator_site.pages import page
 from tests.provisioning.conftest import cluster_request, make_clusters
@@ -58,7 +59,7 @@ def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region)
         "On a former engine": {"release": Release.objects.create(version="8.5.8")},
     }
     *rows, ahead = make_clusters(acorn, 6)
-    Cluster.objects.filter(pk=ahead.pk).update(release="1.2.1")
+    Cluster.objects.filter(pk=ahead.pk).update(release=LATER_RELEASE)
     for row, fields in zip(rows, concerns.values(), strict=True):
         Cluster.objects.filter(pk=row.pk).update(**fields)
     Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), unreachable_since=Now())

@@ -20,6 +20,7 @@ from provisioning.models import Channel, Cluster, Installation, Operation, Orpha
 from provisioning.services import orphans, stale_database
 from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, Organization, SigningKey, User
 from tests.conftest import WebClient
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.factories import Person
 from tests.operator_site.pages import initial_form_data, make_orphan, page
 from tests.provisioning.fake_region import FakeRegion
@@ -229,14 +230,21 @@ def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     refused = site.post(url, {"version": "v1.1.7", "upgrades_from": "1.0"}).content.decode()
     assert "such as 1.2.1." in refused
     assert "There is no release 1.0." in refused
-    assert site.post(url, {"version": "1.2.7", "upgrades_from": "1.2.0, 1.2.1"}).status_code == 302
+    assert (
+        site.post(
+            url, {"version": patch_release(7), "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}"}
+        ).status_code
+        == 302
+    )
 
 
 def test_channel_releases_are_audited_by_version(site: WebClient, region: FakeRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
-    assert site.post(url, initial_form_data(site, url) | {"releases": ["1.2.0", "1.2.1"]}).status_code == 302
+    assert (
+        site.post(url, initial_form_data(site, url) | {"releases": [CURRENT_RELEASE, LATER_RELEASE]}).status_code == 302
+    )
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
-    assert event.changes == {"releases": [["1.2.0"], ["1.2.0", "1.2.1"]]}
+    assert event.changes == {"releases": [[CURRENT_RELEASE], [CURRENT_RELEASE, LATER_RELEASE]]}
 
 
 def test_operator_changes_an_organizations_plan(site: WebClient, alice: Person) -> None:

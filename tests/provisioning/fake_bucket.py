@@ -10,6 +10,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.bucket import Bucket, Version
 from provisioning.backends.engine.manifests import COUNTED, EPOCH, MILLISECOND
+from tests.engine_releases import CURRENT_RELEASE
 
 PAGE = 1000
 
@@ -81,7 +82,7 @@ def manifest_of(
     *,
     since: datetime,
     segments: int = 1,
-    release: str = "1.2.0",
+    release: str = CURRENT_RELEASE,
     partitions: int = 1,
     counts: CountsAt | None = None,
 ) -> bytes:
@@ -108,7 +109,7 @@ def write_point(
     *,
     since: datetime | None = None,
     segments: int = 1,
-    release: str = "1.2.0",
+    release: str = CURRENT_RELEASE,
     partitions: int = 1,
     counts: CountsAt | None = None,
 ) -> str:

@@ -103,6 +103,7 @@ CATALOGUE_MIGRATIONS = (
     "0021_engine_release_1_1",
     "0022_sizes_with_several_nodes",
     "0023_engine_release_1_2",
+    "0026_engine_release_1_3",
 )
 
 

@@ -7,8 +7,15 @@ from provisioning import services
 from provisioning.catalogue import CHANNELS, RELEASES, SIZES
 from provisioning.models import Channel, Release, Size
 from provisioning.spec import is_managed
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request
-from tests.provisioning.helpers import create_healthy, migrate_catalogue, reconcile_until_idle, reloaded
+from tests.provisioning.helpers import (
+    CATALOGUE_MIGRATIONS,
+    create_healthy,
+    migrate_catalogue,
+    reconcile_until_idle,
+    reloaded,
+)
 from tests.provisioning.sizes import LARGER_SIZES
 
 VERSIONS = {release.version: release for release in RELEASES}
@@ -71,7 +78,7 @@ def test_the_former_engines_sizes_come_back_unchanged() -> None:
 
 
 @pytest.mark.django_db
-@pytest.mark.parametrize(("earlier", "size"), [("1.0.0", "small"), ("1.1.0", "resilient")])
+@pytest.mark.parametrize(("earlier", "size"), [("1.0.0", "small"), ("1.1.0", "resilient"), ("1.2.0", "resilient")])
 def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, region, earlier, size) -> None:
     Release.objects.filter(pk=earlier).update(is_offered=True)
     for channel in Channel.objects.all():
@@ -80,15 +87,16 @@ def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, regi
     Release.objects.filter(pk__gt=earlier).delete()
     cluster = create_healthy(alice, cluster_request(size=size))
 
-    migrate_catalogue("0021_engine_release_1_1", "0023_engine_release_1_2")
+    migrate_catalogue(*(name for name in CATALOGUE_MIGRATIONS if "engine_release" in name))
 
-    assert set(Channel.objects.values_list("default_release", flat=True)) == {"1.2.0"}
-    assert set(Release.objects.filter(is_offered=True).values_list("pk", flat=True)) == {earlier, "1.2.0"}
-    assert Release.objects.get(pk="1.2.0").rolls_from == ["1.1.0"]
+    assert set(Channel.objects.values_list("default_release", flat=True)) == {CURRENT_RELEASE}
+    assert set(Release.objects.filter(is_offered=True).values_list("pk", flat=True)) == {earlier, CURRENT_RELEASE}
+    paths = Release.objects.values_list("upgrades_from", "rolls_from").get(pk=CURRENT_RELEASE)
+    assert paths == (list(RELEASES[-1].upgrades_from), list(RELEASES[-1].rolls_from))
     assert reloaded(cluster).release_id == earlier
-    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.2.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release=CURRENT_RELEASE)
     reconcile_until_idle(cluster)
-    assert region.clusters[cluster.pk].nodes[0].release == "1.2.0"
+    assert region.clusters[cluster.pk].nodes[0].release == CURRENT_RELEASE
 
 
 @pytest.mark.django_db
@@ -106,10 +114,10 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
     assert sizes.keys() == {size.slug for size in (*SIZES, *LARGER_SIZES)} - {"small-plus"} | {"xl"}
     assert sizes["micro"][:2] == ("Our own", 500)
     frozen = Channel.objects.get(slug="frozen")
-    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.2.0")
+    assert (frozen.name, frozen.default_release_id) == ("Frozen", CURRENT_RELEASE)
     offered = dict(frozen.releases.values_list("version", "is_offered"))
-    assert offered == {"8.5.9": False, "1.0.0": False, "1.1.0": False, "1.2.0": True}
-    assert Channel.objects.get(slug="next").default_release_id == "1.2.1"
+    assert offered == {"8.5.9": False} | {release.version: release.is_offered for release in RELEASES}
+    assert Channel.objects.get(slug="next").default_release_id == LATER_RELEASE
 
 
 @pytest.mark.django_db

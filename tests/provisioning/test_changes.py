@@ -22,6 +22,7 @@ from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Reg
 from provisioning.services import orphans, schedules
 from provisioning.verdicts import Verdict
 from tenants.paging import Page
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -42,14 +43,16 @@ PAGE = Page(limit=50)
 
 @pytest.fixture
 def three_nodes(alice: Person, region: FakeRegion) -> Cluster:
-    """A healthy three-node cluster on 1.2.0, in a channel that also has 1.2.1."""
-    return create_healthy(alice, cluster_request(name="three", size="resilient", channel="next", release="1.2.0"))
+    """A healthy three-node cluster on the current release, in a channel that also has a later one."""
+    return create_healthy(
+        alice, cluster_request(name="three", size="resilient", channel="next", release=CURRENT_RELEASE)
+    )
 
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    """A healthy single-node cluster on 1.2.0."""
-    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
+    """A healthy single-node cluster on the current release."""
+    return create_healthy(alice, cluster_request(channel="next", release=CURRENT_RELEASE))
 
 
 # --- size -------------------------------------------------------------------------------------------------------------
@@ -81,7 +84,7 @@ def test_scaling_down_only_retires_the_highest_node(alice: Person, three_nodes: 
     [
         ("delete", services.request_deletion, {"purge": True}),
         ("retire", services.resize_cluster, {"size": "resilient"}),
-        ("discard_previous", services.upgrade_cluster, {"release": "1.2.1", "without_backup": True}),
+        ("discard_previous", services.upgrade_cluster, {"release": LATER_RELEASE, "without_backup": True}),
     ],
 )
 def test_incremental_removal_is_not_stuck_after_many_attempts(
@@ -94,7 +97,7 @@ def test_incremental_removal_is_not_stuck_after_many_attempts(
 ) -> None:
     cluster = create_healthy(
         alice,
-        cluster_request(size="resilient-4" if verb == "retire" else "small", channel="next", release="1.2.0"),
+        cluster_request(size="resilient-4" if verb == "retire" else "small", channel="next", release=CURRENT_RELEASE),
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
     # Only the attempt count is under test. On a busy machine, the elapsed time alone could give a "slow" verdict.
@@ -189,16 +192,16 @@ def test_only_the_crashed_node_is_restarted(alice: Person, three_nodes: Cluster,
 
 def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     kinds = [StepKind(step.kind) for step in operation.steps.all()]
     assert kinds[0] is StepKind.TAKE_BACKUP
     reconcile_until_idle(healthy)
     assert region.verbs() == ["back_up", "stop", "start", "discard_previous"]
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.1"
+    assert region.clusters[healthy.pk].nodes[0].release == LATER_RELEASE
     row = reloaded(healthy)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.1", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (LATER_RELEASE, None, False)
     backup = Backup.objects.get(cluster=healthy)
-    assert (backup.state, backup.reason, backup.release_id) == ("completed", "before_upgrade", "1.2.0")
+    assert (backup.state, backup.reason, backup.release_id) == ("completed", "before_upgrade", CURRENT_RELEASE)
     assert latest_operation(healthy, alice).state is OperationState.SUCCEEDED
 
 
@@ -206,14 +209,16 @@ def test_previous_release_serves_until_the_backup_is_complete(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     for _ in range(3):
         make_due(healthy)
         reconciler.reconcile_once(healthy.pk)
     region.kill(healthy.pk)
     make_due(healthy)
     reconciler.reconcile_once(healthy.pk)
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0", "it was upgraded before its backup was complete"
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE, (
+        "it was upgraded before its backup was complete"
+    )
 
 
 @pytest.mark.parametrize("cluster_fixture", ["healthy", "three_nodes"])
@@ -221,19 +226,19 @@ def test_upgrade_rolls_back_when_the_new_release_crashes(
     alice: Person, region: FakeRegion, cluster_fixture: str, request: pytest.FixtureRequest
 ) -> None:
     cluster: Cluster = request.getfixturevalue(cluster_fixture)
-    region.crashing_release = "1.2.1"
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.2.1")
+    region.crashing_release = LATER_RELEASE
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release=LATER_RELEASE)
     for _ in range(40):
         make_due(cluster)
         reconciler.reconcile_once(cluster.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
-    assert "is rolled back to 1.2.0" in operation.error_message
+    assert f"is rolled back to {CURRENT_RELEASE}" in operation.error_message
     row = reloaded(cluster)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.0", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (CURRENT_RELEASE, None, False)
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.HEALTHY
     nodes = region.clusters[cluster.pk].nodes.values()
-    assert {node.release for node in nodes} == {"1.2.0"}
+    assert {node.release for node in nodes} == {CURRENT_RELEASE}
     assert not any(node.previous for node in nodes)
 
 
@@ -241,46 +246,48 @@ def test_upgrade_rolls_back_when_the_new_release_crashes(
 def test_rolling_upgrade_that_ends_midway_rolls_back_while_the_cluster_serves(
     alice: Person, three_nodes: Cluster, region: FakeRegion, ending: str
 ) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release=LATER_RELEASE)
     nodes = region.clusters[three_nodes.pk].nodes
-    while nodes[2].release != "1.2.1":
+    while nodes[2].release != LATER_RELEASE:
         reconcile_now(three_nodes)
     reconcile_now(three_nodes)
     if ending == "crash":
-        region.crashing_release = "1.2.1"
+        region.crashing_release = LATER_RELEASE
     else:
         services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     for _ in range(16):
         reconcile_now(three_nodes)
         assert sum(node.healthy for node in nodes.values()) >= 2
-    assert {(node.release, node.healthy) for node in nodes.values()} == {("1.2.0", True)}
+    assert {(node.release, node.healthy) for node in nodes.values()} == {(CURRENT_RELEASE, True)}
     row = reloaded(three_nodes)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.0", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (CURRENT_RELEASE, None, False)
     operation.refresh_from_db()
-    assert ("is rolled back to 1.2.0, and keeps its data" in operation.error_message) == (ending == "crash")
+    assert (f"is rolled back to {CURRENT_RELEASE}, and keeps its data" in operation.error_message) == (
+        ending == "crash"
+    )
 
 
 def test_rolling_upgrade_completes_without_rollback_data(
     alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
     region.calls.clear()
-    services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release=LATER_RELEASE)
     reconcile_until_idle(three_nodes)
     assert region.verbs() == ["back_up", *["stop", "start"] * 3]
     row = reloaded(three_nodes)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.1", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (LATER_RELEASE, None, False)
 
 
 def test_failed_backup_aborts_the_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     region.failing.add("backup")
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     for _ in range(5):
         make_due(healthy)
         reconciler.reconcile_once(healthy.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "backup_failed")
-    assert reloaded(healthy).release_id == "1.2.0"
+    assert reloaded(healthy).release_id == CURRENT_RELEASE
     assert region.verbs() == ["back_up"]
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
     assert Orphan.objects.filter(cluster_id=healthy.pk, kind="backup").count() == 1
@@ -290,7 +297,9 @@ def test_upgrade_deadline_applies_even_if_the_start_was_not_recorded(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     """For example, the worker crashed right after the start, and the engine keeps running but never gets healthy."""
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1", without_backup=True)
+    operation = services.upgrade_cluster(
+        actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE, without_backup=True
+    )
     region.faults_after["start"] = [Temporary("The response was lost.")]
     while region.faults_after["start"]:
         region.slow = not region.clusters[healthy.pk].nodes[0].running
@@ -307,11 +316,11 @@ def test_upgrade_deadline_applies_even_if_the_start_was_not_recorded(
     reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0"
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE
 
 
 def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     for _ in range(3):
         make_due(healthy)
         reconciler.reconcile_once(healthy.pk)
@@ -325,7 +334,9 @@ def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, 
     Region.objects.filter(pk="pretend").update(unreachable_since=Now())
     make_due(healthy)
     reconciler.reconcile_once(healthy.pk)
-    assert reloaded(healthy).release_id == "1.2.1", "no rollback until the deadline is extended by the region's outage"
+    assert reloaded(healthy).release_id == LATER_RELEASE, (
+        "no rollback until the deadline is extended by the region's outage"
+    )
     Region.objects.filter(pk="pretend").update(unreachable_since=None)
     make_due(healthy)
     reconciler.reconcile_once(healthy.pk)
@@ -334,12 +345,12 @@ def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, 
     reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0"
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE
 
 
 def test_upgrade_can_be_cancelled_until_it_is_healthy(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.slow = True
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     make_due(healthy)
     reconciler.reconcile_once(healthy.pk)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
@@ -347,8 +358,8 @@ def test_upgrade_can_be_cancelled_until_it_is_healthy(alice: Person, healthy: Cl
     region.finish()
     reconcile_until_idle(healthy)
     row = reloaded(healthy)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.0", None, False)
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0"
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (CURRENT_RELEASE, None, False)
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE
     assert Backup.objects.get(cluster=healthy).state == BackupState.FAILED
 
 
@@ -356,11 +367,11 @@ def test_unavailable_release_keeps_the_cluster_on_the_previous_one(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.faults["stop"] = [ReleaseUnavailable("It is not installed.")]
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "release_unavailable"
-    assert reloaded(healthy).release_id == "1.2.0"
+    assert reloaded(healthy).release_id == CURRENT_RELEASE
     reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
@@ -368,7 +379,7 @@ def test_unavailable_release_keeps_the_cluster_on_the_previous_one(
 @pytest.mark.parametrize(
     ("release", "code", "message"),
     [
-        ("1.2.0", "", ""),
+        (CURRENT_RELEASE, "", ""),
         ("9.9.9", "invalid_spec", "no release “9.9.9” on the channel"),
         ("0.9.0", "path_blocked", "supports no upgrades from other releases"),
     ],
@@ -376,7 +387,7 @@ def test_unavailable_release_keeps_the_cluster_on_the_previous_one(
 def test_unsupported_upgrade_paths_are_rejected(
     alice: Person, healthy: Cluster, release: str, code: str, message: str
 ) -> None:
-    older = Release.objects.get(pk="1.2.0")
+    older = Release.objects.get(pk=CURRENT_RELEASE)
     older.pk, older.upgrades_from = "0.9.0", []
     older.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(older)
@@ -394,14 +405,14 @@ def test_unsupported_upgrade_paths_are_rejected(
 
 
 def test_downgrade_is_rejected(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     reconcile_until_idle(healthy)
-    error = expect_error(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.2.0")
+    error = expect_error(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=CURRENT_RELEASE)
     assert "cannot be downgraded" in error.message
 
 
 def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
         assert expect_error(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
     resize = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, size="small")
@@ -417,7 +428,7 @@ def test_unhealthy_cluster_cannot_be_backed_up_or_upgraded(alice: Person, health
     reconcile_until_idle(healthy)
     arguments = {"actor": alice.actor, "cluster_id": healthy.pk}
     assert expect_error(services.back_up_cluster, **arguments).code == "not_available"
-    assert expect_error(services.upgrade_cluster, **arguments, release="1.2.1").code == "not_available"
+    assert expect_error(services.upgrade_cluster, **arguments, release=LATER_RELEASE).code == "not_available"
 
 
 # --- backups ----------------------------------------------------------------------------------------------------------
@@ -425,7 +436,7 @@ def test_unhealthy_cluster_cannot_be_backed_up_or_upgraded(alice: Person, health
 
 def test_a_backup_is_an_operation_of_one_step(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     backup = create_backup(alice, healthy)
-    assert (backup.nodes, backup.partitions, backup.release_id) == (1, 1, "1.2.0")
+    assert (backup.nodes, backup.partitions, backup.release_id) == (1, 1, CURRENT_RELEASE)
     assert backup.finished_at is not None
     operation = latest_operation(healthy, alice)
     assert (operation.kind, operation.state) == (OperationKind.BACK_UP, OperationState.SUCCEEDED)
@@ -571,12 +582,18 @@ def test_restore_rolls_back_when_the_engine_crashes_on_the_restored_data(
 
 
 def test_rollout_fails_when_the_region_keeps_restarting_the_engine(alice, healthy, region, monkeypatch):
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1", without_backup=True)
+    operation = services.upgrade_cluster(
+        actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE, without_backup=True
+    )
     observe = region.observe
 
     def crash_looping(desired):
         observed = observe(desired)
-        return replace(observed, available=False, failed_starts=3) if observed.node(0).release == "1.2.1" else observed
+        return (
+            replace(observed, available=False, failed_starts=3)
+            if observed.node(0).release == LATER_RELEASE
+            else observed
+        )
 
     monkeypatch.setattr(region, "observe", crash_looping)
     for _ in range(12):
@@ -585,7 +602,7 @@ def test_rollout_fails_when_the_region_keeps_restarting_the_engine(alice, health
 
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0"
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE
 
 
 def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
@@ -593,14 +610,16 @@ def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Clust
     region.calls.clear()
     copy = create_healthy(alice, cluster_request(name="copy", channel="next", from_backup=backup.pk))
     assert region.verbs() == ["restore", "start"]
-    assert (copy.timeline, copy.data_source_id, copy.release_id) == (1, backup.pk, "1.2.0")
+    assert (copy.timeline, copy.data_source_id, copy.release_id) == (1, backup.pk, CURRENT_RELEASE)
     assert not Orphan.objects.filter(cluster_id=copy.pk).exists()
 
 
 def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     backup = create_backup(alice, healthy)
-    copy = create_healthy(alice, cluster_request(name="copy", channel="next", release="1.2.1", from_backup=backup.pk))
-    assert copy.release_id == "1.2.1"
+    copy = create_healthy(
+        alice, cluster_request(name="copy", channel="next", release=LATER_RELEASE, from_backup=backup.pk)
+    )
+    assert copy.release_id == LATER_RELEASE
 
 
 def test_restore_requires_the_same_partition_count(alice: Person, healthy: Cluster, three_nodes: Cluster) -> None:
@@ -621,7 +640,7 @@ def test_another_organizations_backup_is_not_found(
     alice: Person, charlie: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     backup = create_backup(alice, healthy)
-    other = create_healthy(charlie, cluster_request(name="other", channel="next", release="1.2.0"))
+    other = create_healthy(charlie, cluster_request(name="other", channel="next", release=CURRENT_RELEASE))
     calls: list[tuple[Callable[..., Any], dict[str, Any]]] = [
         (services.restore_backup, {"cluster_id": other.pk, "backup_id": backup.pk}),
         (services.create_cluster, {"request": cluster_request(name="theft", channel="next", from_backup=backup.pk)}),

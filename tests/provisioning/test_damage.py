@@ -8,6 +8,7 @@ from provisioning import reconciler, selectors, services
 from provisioning.enums import ConditionType, OperationState, Phase
 from provisioning.models import Cluster
 from provisioning.verdicts import Verdict
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -28,7 +29,7 @@ EXITS = pytest.mark.parametrize("exits", [False, True], ids=["keeps running", "e
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
+    return create_healthy(alice, cluster_request(channel="next", release=CURRENT_RELEASE))
 
 
 def reconcile_repeatedly(cluster: Cluster, number: int = 8) -> None:

@@ -21,6 +21,7 @@ from provisioning.services import orphans, schedules, stale_database
 from tenants.errors import NameTaken
 from tenants.paging import parse_page
 from tests.conftest import RestClient, WebClient
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -113,7 +114,7 @@ def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: Fak
         (services.revoke_access, {}),
         (services.back_up_cluster, {}),
         (services.resize_cluster, {"size": "small-plus"}),
-        (services.upgrade_cluster, {"release": "1.2.0"}),
+        (services.upgrade_cluster, {"release": CURRENT_RELEASE}),
     ],
 )
 def test_engine_changes_are_rejected(
@@ -147,7 +148,7 @@ def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Pers
         (services.revoke_access, {}, {}),
         (services.back_up_cluster, {}, {}),
         (services.resize_cluster, {"size": "small-plus"}, {}),
-        (services.upgrade_cluster, {"release": "1.2.1"}, {"rollout_deadline": PAST}),
+        (services.upgrade_cluster, {"release": LATER_RELEASE}, {"rollout_deadline": PAST}),
         (services.request_deletion, {}, {"delete_after": PAST}),
         (services.request_deletion, {"purge": True}, {}),
     ],
@@ -241,7 +242,7 @@ def test_move_supports_dry_run_preconditions_and_idempotency(
 ) -> None:
     client, url = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
     preview = client.post(f"{url}?dry_run=true").json()
-    assert preview["changes"] == {"release": ["8.5.8", "1.2.0"]}
+    assert preview["changes"] == {"release": ["8.5.8", CURRENT_RELEASE]}
     assert (preview["reversible"], preview["interrupts_engine"]) == (False, True)
     assert client.post(url, headers={"If-Match": '"99"'}).status_code == 412
     reconcile_fully(old)

@@ -27,6 +27,7 @@ from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.services import drills, orphans, schedules
 from provisioning.spec import BackupRef, Lifecycle
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -47,13 +48,13 @@ database = pytest.mark.django_db
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
+    return create_healthy(alice, cluster_request(channel="next", release=CURRENT_RELEASE))
 
 
 @pytest.fixture
 def other(alice: Person, healthy: Cluster) -> Cluster:
     """A second cluster with the same organization and size."""
-    return create_healthy(alice, cluster_request(name="other", channel="next", release="1.2.0"))
+    return create_healthy(alice, cluster_request(name="other", channel="next", release=CURRENT_RELEASE))
 
 
 @pytest.fixture

@@ -26,6 +26,7 @@ from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
 from provisioning.services import ReconcileResult
 from tenants.models import AuditEvent
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.kills import (
@@ -59,7 +60,7 @@ class Harness:
     region: SharedRegion
 
     def create(self, **overrides: Any) -> Operation:
-        request = cluster_request(region="killing", channel="next", release="1.2.0", **overrides)
+        request = cluster_request(region="killing", channel="next", release=CURRENT_RELEASE, **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
     def healthy(self, **overrides: Any) -> Cluster:
@@ -103,13 +104,13 @@ def undo_deletion(harness: Harness) -> Operation:
 def request_failing_upgrade(harness: Harness) -> Operation:
     cluster = harness.healthy()
     with harness.region.opened() as region:
-        region.crashing_release = "1.2.1"
-    return harness.request_change(services.upgrade_cluster, cluster, release="1.2.1")
+        region.crashing_release = LATER_RELEASE
+    return harness.request_change(services.upgrade_cluster, cluster, release=LATER_RELEASE)
 
 
 def cancel_upgrade(harness: Harness) -> Operation:
     operation = harness.request_change(
-        services.upgrade_cluster, harness.healthy(), release="1.2.1", without_backup=True
+        services.upgrade_cluster, harness.healthy(), release=LATER_RELEASE, without_backup=True
     )
     for _ in range(2):
         reconcile_next(operation.cluster_id)
@@ -148,8 +149,8 @@ SCENARIOS = [
     Scenario("add a node", from_healthy(services.resize_cluster, "resilient", size="resilient-4")),
     Scenario("remove a node", request_scale_down),
     Scenario("more memory", from_healthy(services.resize_cluster, size="small-plus")),
-    Scenario("upgrade", from_healthy(services.upgrade_cluster, release="1.2.1")),
-    Scenario("upgrade three nodes", from_healthy(services.upgrade_cluster, "resilient", release="1.2.1")),
+    Scenario("upgrade", from_healthy(services.upgrade_cluster, release=LATER_RELEASE)),
+    Scenario("upgrade three nodes", from_healthy(services.upgrade_cluster, "resilient", release=LATER_RELEASE)),
     Scenario("rolled-back upgrade", request_failing_upgrade),
     Scenario("cancelled upgrade", cancel_upgrade),
     Scenario("back up", from_healthy(services.back_up_cluster)),
@@ -385,5 +386,5 @@ def assert_rolled_back(harness: Harness, cluster: Cluster) -> None:
     if cluster.drill_of_id is not None:
         assert (state, cluster.deleted_at is not None) == ({}, True)
         return
-    assert (cluster.release_id, cluster.previous_release_id) == ("1.2.0", None)
-    assert set(state["nodes"].values()) == {(True, "1.2.0", None)}
+    assert (cluster.release_id, cluster.previous_release_id) == (CURRENT_RELEASE, None)
+    assert set(state["nodes"].values()) == {(True, CURRENT_RELEASE, None)}

@@ -9,6 +9,7 @@ from provisioning.catalogue import SIZES
 from provisioning.enums import StepKind
 from provisioning.models import Backup, Channel, Cluster, Release, Size
 from provisioning.spec import DesiredSize
+from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import create_backup, create_healthy, expect_error, reconcile_until_idle
 
@@ -36,7 +37,7 @@ def test_refusal_reason(layout, release, reason):
 
 
 def test_the_newest_release_runs_every_built_in_size():
-    assert not any(layouts.refusal_reason(size, "1.2.0") for size in SIZES)
+    assert not any(layouts.refusal_reason(size, CURRENT_RELEASE) for size in SIZES)
 
 
 def add_size(nodes, partitions, replication_factor):
@@ -64,8 +65,10 @@ def test_the_first_release_gets_only_one_node_with_one_partition(alice):
         assert error.code == "invalid_spec"
         assert "Release 1.0.0 runs only one node with one partition." in error.message
 
-    copy = create_healthy(alice, cluster_request(name="copy", size=size.pk, release="1.2.0", from_backup=backup.pk))
-    assert (copy.size.nodes, copy.release_id) == (3, "1.2.0")
+    copy = create_healthy(
+        alice, cluster_request(name="copy", size=size.pk, release=CURRENT_RELEASE, from_backup=backup.pk)
+    )
+    assert (copy.size.nodes, copy.release_id) == (3, CURRENT_RELEASE)
 
 
 @pytest.mark.django_db

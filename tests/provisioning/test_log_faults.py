@@ -6,6 +6,7 @@ import pytest
 
 from provisioning import services
 from provisioning.backends.engine.node import NodeStatus
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     create_backup,
@@ -27,13 +28,13 @@ CHANGES = {
     "none": None,
     "revoke access": (services.revoke_access, {}),
     "fewer nodes": (services.resize_cluster, {"size": "resilient"}),
-    "upgrade": (services.upgrade_cluster, {"release": "1.2.1", "without_backup": True}),
+    "upgrade": (services.upgrade_cluster, {"release": LATER_RELEASE, "without_backup": True}),
 }
 
 
 @pytest.fixture
 def five_nodes(alice, region):
-    return create_healthy(alice, cluster_request(size="resilient-plus", channel="next", release="1.2.0"))
+    return create_healthy(alice, cluster_request(size="resilient-plus", channel="next", release=CURRENT_RELEASE))
 
 
 @pytest.mark.parametrize("fault", FAULTS)

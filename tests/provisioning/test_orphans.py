@@ -20,6 +20,7 @@ from provisioning.models import Region as RegionRow
 from provisioning.services import orphans, stale_database
 from tenants import services as tenancy
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_credential, make_person
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.fake_region import FakeRegion
@@ -195,7 +196,7 @@ def test_orphan_with_an_invalid_manifest_is_not_adopted(
     alice: Person, region_row: RegionRow, change: dict[str, Any], message: str
 ) -> None:
     manifest = {"organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small"}
-    manifest |= {"channel": "stable", "release": "1.2.0", "partitions": "1", "data_epoch": "0", **change}
+    manifest |= {"channel": "stable", "release": CURRENT_RELEASE, "partitions": "1", "data_epoch": "0", **change}
     found = FoundCluster(uuid4(), manifest={key: value for key, value in manifest.items() if value is not None})
     orphans.record_found(region_row, [found])
     entry = Orphan.objects.get(cluster_id=found.cluster_id)

@@ -19,6 +19,7 @@ from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import schedules, stale_database
 from provisioning.spec import ReleaseState
 from tenants.paging import parse_page
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -37,12 +38,14 @@ pytestmark = pytest.mark.django_db
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(channel="next", release="1.2.0"))
+    return create_healthy(alice, cluster_request(channel="next", release=CURRENT_RELEASE))
 
 
 @pytest.fixture
 def three_nodes(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(name="three", size="resilient", channel="next", release="1.2.0"))
+    return create_healthy(
+        alice, cluster_request(name="three", size="resilient", channel="next", release=CURRENT_RELEASE)
+    )
 
 
 def error_code_of(change: Callable[..., Any], **arguments: Any) -> str:
@@ -65,7 +68,7 @@ def test_engine_changes_are_rejected_during_a_restore(alice: Person, healthy: Cl
     for change in (services.suspend_cluster, services.resume_cluster, services.revoke_access, services.back_up_cluster):
         assert error_code_of(change, **arguments) == "change_under_way"
     assert error_code_of(services.resize_cluster, **arguments, size="small-plus") == "change_under_way"
-    assert error_code_of(services.upgrade_cluster, **arguments, release="1.2.1") == "change_under_way"
+    assert error_code_of(services.upgrade_cluster, **arguments, release=LATER_RELEASE) == "change_under_way"
     assert error_code_of(services.restore_backup, **arguments, backup_id=backup.pk) == "change_under_way"
     services.update_cluster(**arguments, name="renamed")
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
@@ -96,17 +99,17 @@ def test_deletion_rolls_back_the_rollout_and_undo_returns_the_previous_state(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     reconcile_now(healthy, 2)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
     row = reloaded(healthy)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.0", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (CURRENT_RELEASE, None, False)
     region.slow = False
     region.finish()
     reconcile_now(healthy, 4)
     services.undo_deletion(actor=alice.actor, cluster_id=healthy.pk)
     reconcile_until_idle(healthy)
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.0"
+    assert region.clusters[healthy.pk].nodes[0].release == CURRENT_RELEASE
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
@@ -120,7 +123,7 @@ def test_rollout_cannot_be_cancelled_once_rollback_data_may_be_deleted(
     if kind == "restore":
         services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     else:
-        services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+        services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     while region.faults_after["discard_previous"]:
         reconcile_now(healthy)
     operation = Operation.objects.filter(cluster=healthy).latest("created_at")
@@ -157,11 +160,11 @@ def fail_rolling_restart(person: Person, three: Cluster, region: FakeRegion) -> 
 
 def fail_committed_upgrade(person: Person, cluster: Cluster, region: FakeRegion) -> Operation:
     """Fail an upgrade after its point of no return, so that it can neither finish nor roll back."""
-    operation = services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release=LATER_RELEASE)
     region.faults["discard_previous"] = [Temporary("Not now."), Permanent("Never.")]
     reconcile_until_idle(cluster)
     operation.refresh_from_db()
-    assert (operation.state, reloaded(cluster).release_id) == (OperationState.FAILED, "1.2.1")
+    assert (operation.state, reloaded(cluster).release_id) == (OperationState.FAILED, LATER_RELEASE)
     return operation
 
 
@@ -232,7 +235,7 @@ def test_drift_is_not_repaired_while_paused_or_in_maintenance(
 
 def test_a_repair_does_not_count_as_an_engine_start(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.2.1", without_backup=True)
+    services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release=LATER_RELEASE, without_backup=True)
     region.release = ReleaseState.PREPARING
     region.clusters[three_nodes.pk].drift = "Service gateway is missing"
     reconcile_now(three_nodes, 2)
@@ -250,7 +253,7 @@ def test_an_upgrade_that_cannot_be_rolled_back_can_be_replaced_by_a_restore(
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     reconcile_until_idle(healthy)
     row = reloaded(healthy)
-    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.2.1", None, False)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == (LATER_RELEASE, None, False)
     assert region.clusters[healthy.pk].nodes[0].timeline == row.timeline
 
 
@@ -258,7 +261,7 @@ def test_rolling_upgrade_waiting_for_an_unhealthy_node_can_be_cancelled(
     alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
     operation = services.upgrade_cluster(
-        actor=alice.actor, cluster_id=three_nodes.pk, release="1.2.1", without_backup=True
+        actor=alice.actor, cluster_id=three_nodes.pk, release=LATER_RELEASE, without_backup=True
     )
     for node in region.clusters[three_nodes.pk].nodes.values():
         node.healthy = False
@@ -267,12 +270,12 @@ def test_rolling_upgrade_waiting_for_an_unhealthy_node_can_be_cancelled(
     step = operation.steps.get(kind=StepKind.ROLLING_RESTART)
     assert (step.state, step.attempts) == ("running", 0)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
-    assert reloaded(three_nodes).release_id == "1.2.0"
+    assert reloaded(three_nodes).release_id == CURRENT_RELEASE
 
 
 def test_quarantined_upgrade_is_retried_with_its_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.slow = True
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     past = Now() - timedelta(seconds=1)
     Cluster.objects.filter(pk=healthy.pk).update(worker_crashes=9, due_at=past, lease_expires_at=past)
     reconciler.reconcile_once(healthy.pk)
@@ -282,7 +285,7 @@ def test_quarantined_upgrade_is_retried_with_its_backup(alice: Person, healthy: 
     services.retry_operation(actor=alice.actor, operation_id=operation.pk)
     reconcile_until_idle(healthy)
     assert Backup.objects.filter(cluster=healthy, state=BackupState.COMPLETED).count() == 1
-    assert region.clusters[healthy.pk].nodes[0].release == "1.2.1"
+    assert region.clusters[healthy.pk].nodes[0].release == LATER_RELEASE
 
 
 # --- force and the deletion limit -------------------------------------------------------------------------------------
@@ -348,11 +351,11 @@ def test_unpausing_a_corrected_cluster_does_not_delete_it(alice: Person, healthy
 def test_engine_on_a_later_release_than_desired_keeps_running(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.2.1")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     reconcile_until_idle(healthy)
     region.calls.clear()
     # Simulate a database restored from before the upgrade, and an operator who unpauses without a review.
-    Cluster.objects.filter(pk=healthy.pk).update(release="1.2.0", pause_reason=PauseReason.STALE_DATABASE)
+    Cluster.objects.filter(pk=healthy.pk).update(release=CURRENT_RELEASE, pause_reason=PauseReason.STALE_DATABASE)
     stale_database.unpause_cluster(actor=OPERATOR, cluster=reloaded(healthy))
     reconcile_now(healthy, 3)
     assert region.calls == []
@@ -414,7 +417,7 @@ def test_restore_locks_its_backup_against_deletion(alice: Person, healthy: Clust
 def test_schedule_error_in_one_cluster_does_not_block_others(
     alice: Person, bob: Person, healthy: Cluster, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    other = create_healthy(alice, cluster_request(name="other", channel="next", release="1.2.0"))
+    other = create_healthy(alice, cluster_request(name="other", channel="next", release=CURRENT_RELEASE))
     Cluster.objects.filter(pk=healthy.pk).update(backup_every_hours=1, backup_due_at=Now() - timedelta(hours=2))
     Cluster.objects.filter(pk=other.pk).update(backup_every_hours=1, backup_due_at=Now())
     back_up = services.back_up_cluster

@@ -24,6 +24,7 @@ from provisioning.models import Cluster, Operation, OperationStep, Region, Size
 from tenants.errors import InvalidName, NameTaken
 from tenants.models import Audience, AuditEvent
 from tenants.roles import Role
+from tests.engine_releases import LATER_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -64,7 +65,7 @@ def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person
         ({"size": "huge"}, InvalidSpec, "plan_type"),
         ({"channel": "nightly"}, InvalidSpec, "channel"),
         ({"release": "9.9.9"}, InvalidSpec, "release"),
-        ({"release": "1.2.1"}, InvalidSpec, "release"),
+        ({"release": LATER_RELEASE}, InvalidSpec, "release"),
         ({"stage": "production"}, InvalidSpec, "stage"),
         ({"name": ""}, InvalidName, "name"),
         ({"name": "x" * 51}, InvalidName, "name"),

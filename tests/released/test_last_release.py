@@ -24,6 +24,7 @@ from embedded.scratch import engine_ports, free_ports, reserve_ports, temporary_
 from embedded.terminal import Terminal
 from provisioning.catalogue import SIZES
 from tests.e2e.stack import Customer, Stack
+from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import FormerCluster, former_cluster
 from tests.released import key
 
@@ -111,7 +112,7 @@ def test_backup_restores_all_rows_and_gets_the_current_catalogue(
     releases = {
         channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
     }
-    assert releases == {"stable": ["1.2.0"], "next": ["1.2.0"]}
+    assert releases == {"stable": [CURRENT_RELEASE], "next": [CURRENT_RELEASE]}
 
 
 def test_pending_deletions_are_not_executed(stack: Stack) -> None:
@@ -151,7 +152,7 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     assert ada.wait_for_operation(move)["state"] == "succeeded"
 
     after = ada.wait_for_phase(ORDERS, "healthy")
-    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.2.0")
+    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], CURRENT_RELEASE)
     assert [item["id"] for item in ada.api("GET", f"{address}/operations")["items"][1:]] == [
         item["id"] for item in history
     ]

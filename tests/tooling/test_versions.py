@@ -10,8 +10,10 @@ import yaml
 
 from common import __version__
 from embedded.setup import CHECKOUT
+from provisioning.catalogue import CURRENT_RELEASE
 from testbed import engine_image, product
 from testbed.recipe import VERSION_LABEL, read_recipe
+from tests.engine_releases import LATER_RELEASE
 
 
 def find_all(pattern: str, name: str | Path) -> list[str]:
@@ -23,6 +25,11 @@ def read_chart(name: str) -> dict[str, str]:
 
 
 (ENGINE_VERSION,) = find_all(r'^__version__ = "(.+)"', "engine/flowplane_engine/__init__.py")
+
+
+def test_catalogue_and_testbed_have_the_engines_version() -> None:
+    assert CURRENT_RELEASE == ENGINE_VERSION
+    assert engine_image.RELEASES == (ENGINE_VERSION, LATER_RELEASE)
 
 
 def test_chart_installs_this_version_by_default() -> None:

@@ -6,7 +6,7 @@ import sys
 
 from tests.backup.store import back_up, restart
 from tests.node.process import ROOT
-from tests.node.releases import later_release
+from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
 
 
 def upgrade(node):
@@ -17,7 +17,7 @@ def upgrade(node):
 def test_rollback_keeps_what_the_later_release_acknowledged(node):
     before = node.create()
     upgrade(node)
-    assert (node.status()["version"], node.status()["keeps_previous"]) == ("1.2.1", True)
+    assert (node.status()["version"], node.status()["keeps_previous"]) == (LATER_RELEASE, True)
     after = node.create()
 
     restart(node)
@@ -50,7 +50,7 @@ def test_rollback_from_a_later_format_requires_the_copy(node):
     node.stop()
     (node.folder / "format").write_text("99")
     assert node.fail_to_start()[0] == 5
-    assert "1.2.1" in (node.folder / "origin.json").read_text()
+    assert LATER_RELEASE in (node.folder / "origin.json").read_text()
 
 
 def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node):
@@ -60,7 +60,7 @@ def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node)
 
     assert node.wait() == 9
     assert not (node.folder / "previous").exists()
-    assert "1.2.0" in (node.folder / "origin.json").read_text()
+    assert CURRENT_RELEASE in (node.folder / "origin.json").read_text()
 
 
 def outcomes_of_kills(node, release, *options):
@@ -77,16 +77,16 @@ def test_a_kill_anywhere_in_a_restore_or_its_rollback_changes_nothing(node, pref
     node.create()
     prefix.fetch(node, 1)
 
-    assert outcomes_of_kills(node, "1.2.0", *prefix.restoring(1)) == {"[1, [2]]"}
+    assert outcomes_of_kills(node, CURRENT_RELEASE, *prefix.restoring(1)) == {"[1, [2]]"}
     restart(node, *prefix.restoring(1))
-    assert outcomes_of_kills(node, "1.2.0", "--data-epoch", "0") == {"[2, [1]]"}
+    assert outcomes_of_kills(node, CURRENT_RELEASE, "--data-epoch", "0") == {"[2, [1]]"}
 
 
 def test_a_kill_anywhere_in_an_upgrade_or_its_rollback_changes_nothing(node):
     node.create()
 
-    assert outcomes_of_kills(node, "1.2.1") == {"[1, [1]]"}
+    assert outcomes_of_kills(node, LATER_RELEASE) == {"[1, [1]]"}
     upgrade(node)
     node.create()
     (node.folder / "format").write_text("99")
-    assert outcomes_of_kills(node, "1.2.0") == {"[1, [2]]"}
+    assert outcomes_of_kills(node, CURRENT_RELEASE) == {"[1, [2]]"}

@@ -15,7 +15,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
-from tests.node.releases import later_release
+from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -78,7 +78,7 @@ def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
         cluster.start(3)
         for node_id in (2, 1, 0):
             replace(node_id, later_release())
-        assert [node.status()["version"] for node in cluster.nodes.values()] == ["1.2.1"] * 3 + ["1.2.0"]
+        assert [node.status()["version"] for node in cluster.nodes.values()] == [LATER_RELEASE] * 3 + [CURRENT_RELEASE]
         assert "leading partition" in cluster.nodes[3].errors
         assert cluster.nodes[3].stop() == 0
         load.advance()

@@ -25,6 +25,7 @@ from tenants.models import AuditEvent, Organization
 from tenants.roles import Role
 from tests.architecture.conftest import fingerprint_rows
 from tests.config.schemas import to_strict_schema
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.api.responses import error_of
@@ -186,7 +187,7 @@ def test_range_and_counts(client: APIClient, archived: Cluster, ago: Ago) -> Non
     # The plus is not escaped, so the server receives a space.
     response = read(client, archived, f"{ago(hours=0):%Y-%m-%dT%H:%M}+02:00")
     point = response.json()["point"]
-    assert (point["as_of"], point["release"], point["partitions"]) == (format_instant(ago(hours=2)), "1.2.0", 1)
+    assert (point["as_of"], point["release"], point["partitions"]) == (format_instant(ago(hours=2)), CURRENT_RELEASE, 1)
     assert (point["counts"]["instances"], point["counts"]["jobs"]) == (INSTANCES, 2)
     assert response["Cache-Control"] == "no-store"
     document = SchemaGenerator().get_schema(public=True)
@@ -322,7 +323,7 @@ def test_a_copy_has_one_source(client: APIClient, archived: Cluster, ago: Ago) -
 def test_dry_runs_and_refusals_write_nothing(
     client: APIClient, api: Api, bob: Person, charlie: Person, archived: Cluster, region: FakeRegion, ago: Ago
 ) -> None:
-    region.add_point(archived.pk, ago(minutes=50), release="1.2.1")
+    region.add_point(archived.pk, ago(minutes=50), release=LATER_RELEASE)
     region.add_point(archived.pk, ago(minutes=40), release="1.9.0")
     developer, stranger, as_of = api(bob), api(charlie), ago(hours=2)
     before = dict(region.store.objects), fingerprint_rows(archived.organization)
@@ -411,7 +412,7 @@ def test_the_release_of_a_backup_decides_who_restores_it(client: APIClient, plai
     assert client.post(address, {"backup": str(older.pk)}, format="json").status_code == 200
     # No channel has 1.1.0 any more, and a request that worked before still does.
     created = client.post(CLUSTERS, cluster_body(from_backup=str(older.pk)), format="json").json()
-    assert created["cluster"]["release"] == "1.2.0"
+    assert created["cluster"]["release"] == CURRENT_RELEASE
 
 
 def test_the_receipt_has_the_same_fields_for_old_and_new_deletions(client: APIClient, plain: Cluster) -> None:

@@ -17,6 +17,7 @@ from provisioning import services
 from provisioning.enums import BackupReason, BackupState, OperationState
 from provisioning.models import Backup, Cluster, Operation
 from tenants.models import AuditEvent
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.api.responses import error_of
@@ -32,8 +33,8 @@ BACKUPS = "/api/v1/backups"
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    """A healthy cluster on 1.2.0, in a channel that also has 1.2.1."""
-    request = cluster_request(channel="next", release="1.2.0")
+    """A healthy cluster on the current release, in a channel that also has a later one."""
+    request = cluster_request(channel="next", release=CURRENT_RELEASE)
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -54,7 +55,7 @@ def test_backup_is_taken_and_listed(api: Api, alice: Person, region: FakeRegion)
     assert (pending["state"], pending["reason"], pending["finished_at"]) == ("wanted", "asked_for", None)
     reconcile_until_idle(cluster)
     taken = client.get(f"{BACKUPS}/{pending['id']}").json()
-    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.2.0")
+    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", CURRENT_RELEASE)
     assert (taken["brokers"], taken["partitions"], taken["replication_factor"]) == (1, 1, 1)
     assert client.get(url).json()["last_backup_at"] == taken["created_at"]
     assert client.get(response["Location"]).json()["state"] == "succeeded"
@@ -178,7 +179,7 @@ def test_restore_requires_the_delete_permission(api: Api, bob: Person, backup: B
         ({"state": "failed"}, "backup_not_usable"),
         ({"state": "removed"}, "backup_not_usable"),
         ({"partitions": 3}, "backup_not_usable"),
-        ({"release_id": "1.2.1"}, "backup_not_usable"),
+        ({"release_id": LATER_RELEASE}, "backup_not_usable"),
     ],
 )
 def test_unusable_backup_is_rejected(api: Api, alice: Person, healthy: Cluster, overrides: Any, code: str) -> None:
@@ -202,7 +203,7 @@ def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backu
     response = api(alice).post(CLUSTERS, body, format="json")
     assert response.status_code == 202, response.content
     copy = response.json()["cluster"]
-    assert (copy["release"], copy["data_source"]["cluster_id"]) == ("1.2.0", str(backup.cluster_id))
+    assert (copy["release"], copy["data_source"]["cluster_id"]) == (CURRENT_RELEASE, str(backup.cluster_id))
     assert "restore_data" in [step["kind"] for step in response.json()["operation"]["steps"]]
 
 

@@ -10,9 +10,11 @@ from django.db.models import F
 from rest_framework.test import APIClient
 
 from provisioning import services
+from provisioning.catalogue import RELEASES
 from provisioning.enums import OperationState, OrphanState
 from provisioning.models import Channel, Cluster, Operation, Release, Size
 from tenants.models import AuditEvent
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS
 from tests.provisioning.conftest import cluster_request
@@ -25,8 +27,8 @@ Api = Callable[[Person], APIClient]
 
 @pytest.fixture
 def healthy(alice: Person, region: FakeRegion) -> Cluster:
-    """A healthy cluster on 1.2.0, in a channel that also has 1.2.1."""
-    request = cluster_request(channel="next", release="1.2.0")
+    """A healthy cluster on the current release, in a channel that also has a later one."""
+    request = cluster_request(channel="next", release=CURRENT_RELEASE)
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -74,28 +76,28 @@ def test_invalid_size_is_rejected(
 
 def test_upgrade_preview_shows_the_backup_and_how_to_undo(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert client.get(url).json()["upgrades"] == ["1.2.1"]
-    preview = client.post(f"{url}/upgrade?dry_run=true", {"release": "1.2.1"}, format="json").json()
+    assert client.get(url).json()["upgrades"] == [LATER_RELEASE]
+    preview = client.post(f"{url}/upgrade?dry_run=true", {"release": LATER_RELEASE}, format="json").json()
     assert [step["kind"] for step in preview["steps"]][:2] == ["take_backup", "prepare_release"]
     assert preview["interrupts_engine"] is True
     assert preview["reversible"] is False
     assert "rolls back automatically to the previous release" in preview["way_back"]
     assert "from the backup taken before the upgrade" in preview["way_back"]
-    bare = {"release": "1.2.1", "without_backup": True}
+    bare = {"release": LATER_RELEASE, "without_backup": True}
     preview = client.post(f"{url}/upgrade?dry_run=true", bare, format="json").json()
     assert "take_backup" not in [step["kind"] for step in preview["steps"]]
     assert "from the backup taken before the upgrade" not in preview["way_back"]
-    assert client.get(url).json()["release"] == "1.2.0"
+    assert client.get(url).json()["release"] == CURRENT_RELEASE
 
 
 def test_rolling_upgrade_preview_promises_no_interruption_and_a_rollback(
     api: Api, alice: Person, region: FakeRegion
 ) -> None:
-    Release.objects.filter(pk="1.2.1").update(rolls_from=["1.2.0"])
-    request = cluster_request(name="three", size="resilient", channel="next", release="1.2.0")
+    Release.objects.filter(pk=LATER_RELEASE).update(rolls_from=[CURRENT_RELEASE])
+    request = cluster_request(name="three", size="resilient", channel="next", release=CURRENT_RELEASE)
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     url = f"{CLUSTERS}/{cluster.pk}/upgrade?dry_run=true"
-    preview = api(alice).post(url, {"release": "1.2.1"}, format="json").json()
+    preview = api(alice).post(url, {"release": LATER_RELEASE}, format="json").json()
     assert "roll_brokers" in [step["kind"] for step in preview["steps"]]
     assert preview["interrupts_engine"] is False
     assert "rolls back automatically, one node at a time" in preview["way_back"]
@@ -110,13 +112,13 @@ def test_purge_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) ->
 
 def test_rollback_of_a_cancelled_upgrade_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    upgrade = client.post(f"{url}/upgrade", {"release": "1.2.1"}, format="json").json()
+    upgrade = client.post(f"{url}/upgrade", {"release": LATER_RELEASE}, format="json").json()
     assert upgrade["can_cancel"] is True
     assert client.get(url).json()["upgrades"] == [], "only one upgrade may run at a time"
     undone = client.post(f"/api/v1/operations/{upgrade['id']}/cancel").json()
-    assert undone["changes"] == {"release": ["1.2.1", "1.2.0"]}
+    assert undone["changes"] == {"release": [LATER_RELEASE, CURRENT_RELEASE]}
     assert undone["can_cancel"] is False
-    assert client.get(url).json()["release"] == "1.2.0"
+    assert client.get(url).json()["release"] == CURRENT_RELEASE
     assert [item["state"] for item in client.get(f"{url}/backups").json()["items"]] == ["failed"]
 
 
@@ -125,7 +127,7 @@ def test_rollback_of_a_cancelled_upgrade_cannot_be_cancelled(api: Api, alice: Pe
     [
         ({"release": "9.9.9"}, (400, "invalid_spec", "release")),
         ({"release": ""}, (400, "invalid_request", "release")),
-        ({"release": "1.2.1", "without_backup": "perhaps"}, (400, "invalid_request", "without_backup")),
+        ({"release": LATER_RELEASE, "without_backup": "perhaps"}, (400, "invalid_request", "without_backup")),
     ],
 )
 def test_invalid_upgrade_request_is_rejected(
@@ -135,28 +137,28 @@ def test_invalid_upgrade_request_is_rejected(
 
 
 def test_unsupported_upgrade_path_is_rejected(api: Api, alice: Person, healthy: Cluster) -> None:
-    later = Release.objects.get(pk="1.2.1")
-    later.pk, later.upgrades_from = "1.2.10", ["1.2.1"]
+    later = Release.objects.get(pk=LATER_RELEASE)
+    later.pk, later.upgrades_from = patch_release(10), [LATER_RELEASE]
     later.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(later)
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert post_for_error(client, f"{url}/upgrade", {"release": "1.2.10"}) == (409, "path_blocked", "release")
-    assert client.get(url).json()["upgrades"] == ["1.2.1"]
-    Release.objects.filter(pk="1.2.10").update(upgrades_from=["1.2.0"])
-    assert client.get(url).json()["upgrades"] == ["1.2.1", "1.2.10"]
-    Release.objects.filter(pk="1.2.1").update(is_offered=False)
-    assert client.get(url).json()["upgrades"] == ["1.2.10"]
+    assert post_for_error(client, f"{url}/upgrade", {"release": patch_release(10)}) == (409, "path_blocked", "release")
+    assert client.get(url).json()["upgrades"] == [LATER_RELEASE]
+    Release.objects.filter(pk=patch_release(10)).update(upgrades_from=[CURRENT_RELEASE])
+    assert client.get(url).json()["upgrades"] == [LATER_RELEASE, patch_release(10)]
+    Release.objects.filter(pk=LATER_RELEASE).update(is_offered=False)
+    assert client.get(url).json()["upgrades"] == [patch_release(10)]
 
 
 def test_only_a_healthy_engine_is_upgraded(api: Api, alice: Person, cluster: Cluster) -> None:
-    Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.2.1"))
-    response = post_for_error(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.2.1"})
+    Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
+    response = post_for_error(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": LATER_RELEASE})
     assert response == (409, "not_available", "")
 
 
 @pytest.mark.parametrize(
     ("path", "body"),
-    [("resize", {"plan_type": "small-plus"}), ("upgrade", {"release": "1.2.1"}), ("backups", None)],
+    [("resize", {"plan_type": "small-plus"}), ("upgrade", {"release": LATER_RELEASE}), ("backups", None)],
 )
 def test_every_change_has_a_dry_run_and_a_precondition(
     api: Api, alice: Person, healthy: Cluster, path: str, body: Any
@@ -180,8 +182,8 @@ def test_catalogue_lists_upgrade_paths(api: Api, alice: Person, region: FakeRegi
     catalogue = api(alice).get("/api/v1/catalogue").json()
     next_channel = next(channel for channel in catalogue["channels"] if channel["slug"] == "next")
     assert {release["version"]: release["upgrades_from"] for release in next_channel["releases"]} == {
-        "1.2.0": ["1.0.0", "1.1.0"],
-        "1.2.1": ["1.2.0"],
+        CURRENT_RELEASE: [release.version for release in RELEASES[:-1]],
+        LATER_RELEASE: [CURRENT_RELEASE],
     }
 
 

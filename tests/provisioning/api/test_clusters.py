@@ -12,6 +12,7 @@ from provisioning import services
 from provisioning.models import Cluster, Operation, Region, Size
 from tenants.models import AuditEvent
 from tenants.roles import Role
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.api.conftest import CLUSTERS, PROBLEM, cluster_body
 from tests.provisioning.conftest import cluster_request
@@ -27,7 +28,7 @@ def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, 
     assert response.status_code == 202, response.content
     cluster, operation = response.json()["cluster"], response.json()["operation"]
     assert cluster["phase"] == "creating"
-    assert cluster["release"] == "1.2.0"
+    assert cluster["release"] == CURRENT_RELEASE
     assert cluster["current_operation"] == operation["id"]
     assert [step["kind"] for step in operation["steps"]] == ["prepare_release", "start_engine", "await_healthy"]
     assert response["Location"] == f"/api/v1/operations/{operation['id']}"
@@ -249,7 +250,7 @@ def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: 
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
     }  # fmt: skip
     stable = next(channel for channel in catalogue["channels"] if channel["slug"] == "stable")
-    assert stable["default_release"] == "1.2.0"
+    assert stable["default_release"] == CURRENT_RELEASE
     assert stable["releases"][0]["licence"] == "apache-2.0"
     assert all(size["is_available"] for size in catalogue["plan_types"])
     assert catalogue["stages"] == ["dev", "test", "stage", "prod"]

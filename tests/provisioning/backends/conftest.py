@@ -32,6 +32,7 @@ from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+from tests.engine_releases import CURRENT_RELEASE
 
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 THREE_NODES = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
@@ -64,7 +65,7 @@ class LocalHarness:
             cluster_id=cluster_id,
             spec_generation=1,
             lifecycle=Lifecycle.RUNNING,
-            release=DesiredRelease("1.2.0"),
+            release=DesiredRelease(CURRENT_RELEASE),
             size=SMALL,
             audience=f"{cluster_id}/1",
             host_name=f"{cluster_id}.local.flowplane.localhost",
@@ -199,7 +200,7 @@ def local_region(open_folder: Path, region_ports: range) -> Iterator[LocalSettin
         ca_cert=open_folder / "ca.pem",
         ca_key=open_folder / "ca.key",
         ports=region_ports,
-        releases={"1.2.0": sleeper},
+        releases={CURRENT_RELEASE: sleeper},
         memory_budget_mib=10_000,
     )
     stop_all(home, grace_seconds=5)

@@ -14,13 +14,14 @@ from embedded.engine import provide_engine
 from embedded.home import locate
 from provisioning.backends.local import LocalBackend
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
+from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import converge, with_retries
 from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 # This release never starts: its program exits immediately, and it has no image.
-BROKEN = DesiredRelease("1.2.2")
+BROKEN = DesiredRelease(BROKEN_RELEASE)
 
 
 @dataclass
@@ -44,11 +45,11 @@ Harness = LocalEngineHarness | KubernetesHarness
 
 
 def install_releases(folder: Path) -> dict[str, Path]:
-    """Return the local programs of 1.2.0, of the same code as 1.2.1, and of `BROKEN`."""
-    later, broken = provide_engine(locate().cache, version="1.2.1"), folder / "broken"
+    """Return the local programs of the current release, of the same code as `LATER_RELEASE`, and of `BROKEN`."""
+    later, broken = provide_engine(locate().cache, version=LATER_RELEASE), folder / "broken"
     broken.write_text("#!/bin/sh\nexit 1\n")
     broken.chmod(0o755)
-    return {**settings.ENGINE_RELEASES, "1.2.1": later / "flowplane-engine", BROKEN.version: broken}
+    return {**settings.ENGINE_RELEASES, LATER_RELEASE: later / "flowplane-engine", BROKEN.version: broken}
 
 
 @contextmanager

@@ -21,6 +21,7 @@ from provisioning.planner import Action, Wait, next_action
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.conftest import make_authority, served_store
 from tests.provisioning.backends.contract import await_observed, converge, is_healthy, with_retries
@@ -43,8 +44,8 @@ subjects: [{kind: ServiceAccount, name: flowplane-region, namespace: kube-system
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 REPLICATED = replace(SMALL, nodes=3, partitions=3, replication_factor=3)
-FIRST = DesiredRelease("1.2.0")
-NEXT = DesiredRelease("1.2.1")
+FIRST = DesiredRelease(CURRENT_RELEASE)
+NEXT = DesiredRelease(LATER_RELEASE)
 # This image does not exist and is never pulled: simulated nodes run nothing.
 IMAGE = "registry.invalid/engine"
 

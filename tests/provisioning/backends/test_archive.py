@@ -18,6 +18,7 @@ from common.errors import Temporary
 from provisioning.backends.engine import archive as archive_module
 from provisioning.backends.engine.archive import ArchiveRange, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.store import BackupStore, StoreClient
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.fake_bucket import FakeBucket, chain_of, long_archive, manifest_of, point_key, write_point
 
@@ -38,7 +39,7 @@ def bucket() -> FakeBucket:
     counts = [(minute(1), {"instances": 1}), (minute(5), {"instances": 5, "jobs": 2}), (minute(65), {"instances": 65})]
     write_point(bucket, CLUSTER, minute(10), since=minute(0), counts=counts[:2])
     write_point(bucket, CLUSTER, minute(70), since=minute(0), counts=counts)
-    write_point(bucket, CLUSTER, minute(5010), since=minute(5000), release="1.2.1", partitions=3, counts=[])
+    write_point(bucket, CLUSTER, minute(5010), since=minute(5000), release=LATER_RELEASE, partitions=3, counts=[])
     bucket.objects[f"{CLUSTER}/points/2026-12-24/notes.txt"] = b""
     bucket.objects[f"{CLUSTER}/points/2026-13-45/000000.000_{chain_of(START)}.json"] = b""
     return bucket
@@ -59,13 +60,18 @@ def test_the_range_begins_with_the_archive_or_the_retention(bucket, not_before, 
 @pytest.mark.parametrize(("at", "instances"), [(0, 1), (1, 1), (4.9, 1), (5, 5), (10, 5), (11, 5), (65, 65), (70, 65)])
 def test_a_time_has_the_counts_of_the_last_entry_before_it(bucket, at, instances):
     point = find(bucket, minute(at).astimezone(timezone(timedelta(hours=-9))))
-    assert (point.at, point.release, point.partitions, point.counts.instances) == (minute(at), "1.2.0", 1, instances)
+    assert (point.at, point.release, point.partitions, point.counts.instances) == (
+        minute(at),
+        CURRENT_RELEASE,
+        1,
+        instances,
+    )
     assert "instances" not in repr(point)
 
 
 def test_a_point_gives_the_layout_of_its_time(bucket):
     point = find(bucket, minute(5000))
-    assert (point.release, point.partitions, point.counts) == ("1.2.1", 3, None)
+    assert (point.release, point.partitions, point.counts) == (LATER_RELEASE, 3, None)
 
 
 @pytest.mark.parametrize(

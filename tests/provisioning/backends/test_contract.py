@@ -23,6 +23,7 @@ from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
 from tests.e2e.clusters import mark_time
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.conftest import SMALL, local_region
 from tests.provisioning.backends.contract import await_change, await_observed, converge, follow, with_retries
 from tests.provisioning.backends.contract_harnesses import (
@@ -415,11 +416,11 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, clu
 def test_instances_survive_an_upgrade_and_a_rollback(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     upgraded = replace(cluster, release=NEXT)
-    assert roll_out(harness, upgraded).node(0).release == "1.2.1"
+    assert roll_out(harness, upgraded).node(0).release == LATER_RELEASE
     with client(harness, upgraded) as engine:
         engine.create(3)
 
-    assert reconcile_fully(harness, cluster).node(0).release == "1.2.0"
+    assert reconcile_fully(harness, cluster).node(0).release == CURRENT_RELEASE
     assert waiting(harness, cluster) == {1, 2, 3}
 
     roll_out(harness, upgraded)
@@ -434,5 +435,5 @@ def test_a_release_that_never_starts_is_rolled_back(harness: Harness, cluster: D
     failed = reach(harness, broken, lambda observed: bool(observed.last_exit) or "its image" in observed.waits_for)
     assert (failed.available, failed.node(0).release) == (False, BROKEN.version)
 
-    assert reconcile_fully(harness, cluster).node(0).release == "1.2.0"
+    assert reconcile_fully(harness, cluster).node(0).release == CURRENT_RELEASE
     assert waiting(harness, cluster) == {1, 2}

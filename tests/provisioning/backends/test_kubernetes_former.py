@@ -16,6 +16,7 @@ from provisioning.backends.kubernetes.kinds import OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster, Endpoint
+from tests.engine_releases import CURRENT_RELEASE
 from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.contract_harnesses import reconcile_fully
@@ -60,7 +61,7 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
     kubernetes: Kubernetes, region: KubernetesSettings, nodes: int, gateways: int, edge: str
 ) -> None:
     harness = KubernetesHarness(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
-    desired = harness.desired(manifest={"release": "1.2.0"})
+    desired = harness.desired(manifest={"release": CURRENT_RELEASE})
     namespace, former, cluster_id = harness.namespace(desired), harness.backend.former, desired.cluster_id
     create_former_objects(
         namespace, desired, nodes=nodes, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"

@@ -19,6 +19,7 @@ from provisioning import planner, services
 from provisioning.enums import OperationState
 from provisioning.models import Cluster, Operation
 from provisioning.services import reconcile_results as recording
+from tests.engine_releases import LATER_RELEASE
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, reconciliations
 from tests.provisioning.backends.faults.region import DirectRegion
@@ -50,7 +51,7 @@ SHORT_ROLLOUT_TIMEOUT = timedelta(seconds=15)
 
 def cancel_upgrade(customer: Customer) -> Operation:
     operation = customer.request_change(
-        services.upgrade_cluster, customer.healthy(), release="1.2.1", without_backup=True
+        services.upgrade_cluster, customer.healthy(), release=LATER_RELEASE, without_backup=True
     )
     for result in reconciliations(operation.cluster, customer.timeout_seconds):
         if isinstance(result.action, planner.StartEngine):
@@ -58,7 +59,7 @@ def cancel_upgrade(customer: Customer) -> Operation:
     return services.cancel_operation(actor=customer.person.actor, operation_id=operation.pk)
 
 
-upgrading = from_healthy(services.upgrade_cluster, release="1.2.1")
+upgrading = from_healthy(services.upgrade_cluster, release=LATER_RELEASE)
 ROLLED_BACK = "upgrade rolled back"
 SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "back up": from_healthy(services.back_up_cluster),
@@ -70,7 +71,7 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "upgrade cancelled": cancel_upgrade,
     "create": lambda customer: customer.create(),
     "revoke access": from_healthy(services.revoke_access),
-    "upgrade three nodes": from_healthy(services.upgrade_cluster, "resilient", release="1.2.1"),
+    "upgrade three nodes": from_healthy(services.upgrade_cluster, "resilient", release=LATER_RELEASE),
     "restore three nodes": restore_scenario("resilient"),
     "remove two nodes": from_healthy(services.resize_cluster, "resilient-plus", size="resilient"),
 }
@@ -102,7 +103,7 @@ def customers(region: DirectRegion, django_db_setup: None, django_db_blocker: Dj
 def broken_release(customers: Customers, monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the next release fail to start."""
     monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_TIMEOUT)
-    customers.add_region(SLUG, replace(customers.region.direct, tags={"1.2.1": "missing"}))
+    customers.add_region(SLUG, replace(customers.region.direct, tags={LATER_RELEASE: "missing"}))
 
 
 @pytest.mark.parametrize("name", SCENARIOS)

@@ -29,6 +29,7 @@ from provisioning.backends.local.stop_all import stop_all
 from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable, ReleaseUnavailable
 from provisioning.spec import ReleaseState
+from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.backends.conftest import SMALL, ignores_termination, wait_until
 from tests.provisioning.backends.contract import await_change, await_observed, follow
 
@@ -43,7 +44,14 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 def launch_spec(folder, argv, *, fencing_token=5):
     """Return a launch spec that runs a program instead of an engine."""
-    record = {"digest": "d", "release": "1.2.0", "epoch": fencing_token, "ports": 1, "memory_mib": 1, "starts": 1}
+    record = {
+        "digest": "d",
+        "release": CURRENT_RELEASE,
+        "epoch": fencing_token,
+        "ports": 1,
+        "memory_mib": 1,
+        "starts": 1,
+    }
     return {
         "lock": str(folder.node(0).lock),
         "fence": str(folder.fence),
@@ -517,7 +525,7 @@ def test_the_inventory_finds_processes_without_files_and_folders_without_process
     assert any(f"The process {record.process.pid}, " in part for part in found[lost.cluster_id].parts)
     assert found[lost.cluster_id].manifest == {}
     assert found[running.cluster_id].manifest == {
-        "name": "orders", "release": "1.2.0", "spec_generation": 1, "audience": running.audience,
+        "name": "orders", "release": CURRENT_RELEASE, "spec_generation": 1, "audience": running.audience,
     }  # fmt: skip
     assert found[running.cluster_id].fencing_token > 0
     assert any("being deleted" in part for part in found[removed.cluster_id].parts)

@@ -11,6 +11,7 @@ from joserfc.jwk import ECKey
 from provisioning.backends.local import status
 from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
+from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import await_change, await_observed, follow
 
@@ -63,9 +64,9 @@ def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatc
 
 def test_low_disk_space_is_reported(harness, cluster):
     program = harness.region.path / "with-large-reserve"
-    program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.2.0"]}" --disk-reserve {2**40}\n')
+    program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES[CURRENT_RELEASE]}" --disk-reserve {2**40}\n')
     program.chmod(0o755)
-    harness.with_settings(releases={"1.2.0": program}).start(cluster, [0], fencing_token=1)
+    harness.with_settings(releases={CURRENT_RELEASE: program}).start(cluster, [0], fencing_token=1)
 
     observed = await_observed(harness.backend, cluster, lambda observed: observed.node(0).responds)
 

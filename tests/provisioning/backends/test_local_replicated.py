@@ -21,6 +21,7 @@ from provisioning.backends.local.stop_all import stop_all
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable
 from provisioning.planner import StopEngine, next_action
 from provisioning.spec import BackupRef, DesiredData, DesiredRelease
+from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import SMALL, THREE_NODES, wait_until
 from tests.provisioning.backends.contract import await_change, converge, follow
@@ -142,7 +143,7 @@ def test_a_single_node_gets_no_settings_or_ports_of_a_replicated_log(harness, pa
 
 @pytest.mark.parametrize(
     ("version", "size"),
-    [("1.0.0", THREE_NODES), ("1.0.0", replace(SMALL, partitions=2)), ("1.2.0", replace(SMALL, nodes=2))],
+    [("1.0.0", THREE_NODES), ("1.0.0", replace(SMALL, partitions=2)), (CURRENT_RELEASE, replace(SMALL, nodes=2))],
 )
 def test_a_layout_that_the_release_cannot_run_is_rejected(harness, version, size):
     backend = harness.with_settings(releases={version: Path("/bin/true")})

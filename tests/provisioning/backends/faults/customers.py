@@ -18,6 +18,7 @@ from provisioning.models import Backup, Cluster, Operation
 from provisioning.models import Region as RegionRow
 from provisioning.services import ReconcileResult
 from provisioning.spec import DesiredCluster
+from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.faults.region import DirectRegion
@@ -45,7 +46,7 @@ class Customer:
     timeout_seconds: float = TIMEOUT_SECONDS
 
     def create(self, **overrides: Any) -> Operation:
-        request = cluster_request(region=self.slug, channel="next", release="1.2.0", **overrides)
+        request = cluster_request(region=self.slug, channel="next", release=CURRENT_RELEASE, **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
     def request_change(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
