@@ -115,9 +115,8 @@ SIZES = (
     SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
 )
 
-# Only the former engine used these. The columns may still be written, and the REST fields are still sent.
+# Only the former engine used these. The columns may still be written, and the REST field is still sent.
 UNUSED_FIELDS_WARNING = (
     "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
-    "sha256, main_class and restore_class of releases; the REST fields `plan_types[].gateway` and "
-    "`releases[].serves_rest`."
+    "sha256, main_class and restore_class of releases; the REST field `plan_types[].gateway`."
 )

@@ -156,7 +156,7 @@ class Release(models.Model):
 
     version = models.CharField(primary_key=True, max_length=20)
     licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
-    # This has no effect: the engine serves gRPC only.
+    # This has no effect: `spec.serves_rest` knows it from the version.
     serves_rest = models.BooleanField(default=False, db_default=False, editable=False)
     upgrades_from = ArrayField(models.CharField(max_length=20), default=list, blank=True)
     rolls_from = ArrayField(

@@ -5,7 +5,7 @@ Pure: no Django, no clock, no input or output.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from hashlib import sha256
@@ -69,6 +69,11 @@ FIRST_ARCHIVING_RELEASE = "1.2.0"
 def can_archive(release: str) -> bool:
     """Return whether this engine release can archive its log. Earlier releases would ignore the setting."""
     return is_managed(release) and not release.startswith(("1.0.", "1.1."))
+
+
+def serves_rest(release: str) -> bool:
+    """Return whether this release of Flowplane's engine serves REST, which it does from 1.3.0 on."""
+    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2."))
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +188,14 @@ class Endpoint:
 
     grpc: str
     rest: str = ""
+
+    @classmethod
+    def of_nodes(cls, address: str, releases: Collection[str]) -> Endpoint:
+        """Return the endpoint of nodes with these releases, which serve REST on the port of gRPC.
+
+        A client may reach any node, so a cluster in a rolling upgrade has REST only once all of them serve it.
+        """
+        return cls(address, f"https://{address}" if releases and all(map(serves_rest, releases)) else "")
 
 
 @dataclass(frozen=True, slots=True)

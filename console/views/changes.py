@@ -170,7 +170,7 @@ CHOICES = {
     "start-on-new-engine": ChoicePage(
         "Start on the new engine", "Start on the new engine",
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
-        "starts empty and serves gRPC only. It counts against your plan again.",
+        "starts empty. It counts against your plan again.",
         Change.START_NEW_ENGINE, services.start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
         empty_message="This cluster is already on the new engine.",

@@ -20,7 +20,7 @@ from provisioning.selectors import (
     StepDetail,
 )
 from provisioning.services import Preview
-from provisioning.spec import Gateway
+from provisioning.spec import Gateway, serves_rest
 
 
 def cluster(view: ClusterDetail) -> dict[str, Any]:
@@ -240,7 +240,7 @@ def catalogue(options: Catalogue) -> dict[str, Any]:
                         "upgrades_from": release.upgrades_from,
                         "licence": release.licence,
                         "licence_allows": "Any stage and any use.",
-                        "serves_rest": False,
+                        "serves_rest": serves_rest(release.version),
                     }
                     for release in channel.releases.all()
                 ],

@@ -196,7 +196,9 @@ class EndpointSchema(serializers.Serializer[Any]):
     """Where clients reach the engine, over TLS."""
 
     grpc = serializers.CharField(help_text="host:port")
-    rest = serializers.CharField(allow_null=True, help_text="A URL; only a former engine may have one.")
+    rest = serializers.CharField(
+        allow_null=True, help_text="The URL in front of `/v2`; null if the release serves no REST."
+    )
 
 
 class SizeSchema(serializers.Serializer[Any]):
@@ -500,7 +502,6 @@ class PlanTypeSchema(serializers.Serializer[Any]):
     is_available = serializers.BooleanField(help_text="False if the engine cannot run this size’s layout.")
 
 
-@extend_schema_serializer(deprecate_fields=["serves_rest"])
 class ReleaseSchema(serializers.Serializer[Any]):
     """An engine release."""
 
@@ -510,7 +511,7 @@ class ReleaseSchema(serializers.Serializer[Any]):
     upgrades_from = serializers.ListField(
         child=serializers.CharField(), help_text="The releases that can be upgraded to this one."
     )
-    serves_rest = serializers.BooleanField(help_text="Always false: the engine serves gRPC only.")
+    serves_rest = serializers.BooleanField(help_text="Whether its clusters have `endpoint.rest`: from 1.3.0 on.")
 
 
 class ChannelSchema(serializers.Serializer[Any]):

@@ -50,7 +50,7 @@ class FakeCluster:
     nodes: dict[int, FakeNode] = field(default_factory=dict)
     restored: dict[int, TaskState] = field(default_factory=dict)
     backups: dict[int, TaskState] = field(default_factory=dict)
-    endpoint: Endpoint | None = None
+    address: str = ""
     starts: int = 0
     last_exit: str = ""
     manifest: Mapping[str, str] = field(default_factory=dict)
@@ -128,7 +128,7 @@ class FakeRegion:
             backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
             backup_detail="The store does not answer." if "backup" in self.failing else "",
             keeps_previous=any(node.previous for node in cluster.nodes.values()),
-            endpoint=cluster.endpoint,
+            endpoint=Endpoint.of_nodes(cluster.address, [node.release for node in nodes]) if cluster.address else None,
             age_seconds=self.age_seconds,
             restarts=cluster.starts,
             last_exit=cluster.last_exit,
@@ -174,7 +174,7 @@ class FakeRegion:
             node = cluster.nodes.setdefault(node_id, FakeNode(timeline=desired.data.timeline))
             if not node.running:
                 self._launch(cluster, node, desired)
-        cluster.endpoint = Endpoint(f"{desired.host_name}:26500")
+        cluster.address = f"{desired.host_name}:26500"
         cluster.drift = ""
         cluster.manifest = desired.manifest
         self._raise("start", self.faults_after)

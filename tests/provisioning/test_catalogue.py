@@ -129,3 +129,4 @@ def test_an_older_installation_gets_one_warning_about_unused_fields(caplog: pyte
     call_command("bootstrap")
     [warning] = [message for message in caplog.messages if "no effect" in message]
     assert all(name in warning for name in ("heap_mib", "gateway", "serves_rest"))
+    assert "releases[]" not in warning

@@ -152,7 +152,8 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     assert ada.wait_for_operation(move)["state"] == "succeeded"
 
     after = ada.wait_for_phase(ORDERS, "healthy")
-    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], CURRENT_RELEASE)
+    assert (after["name"], after["release"]) == (before["name"], CURRENT_RELEASE)
+    assert after["endpoint"] == {"grpc": before["endpoint"]["grpc"], "rest": f"https://{before['endpoint']['grpc']}"}
     assert [item["id"] for item in ada.api("GET", f"{address}/operations")["items"][1:]] == [
         item["id"] for item in history
     ]

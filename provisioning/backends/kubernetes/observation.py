@@ -242,7 +242,10 @@ class Observation:
 
     def _endpoint(self) -> Endpoint | None:
         port = self._port()
-        return Endpoint(f"{self._desired.host_name}:{port}") if self._workload.stateful_set and port else None
+        if not self._workload.stateful_set or not port:
+            return None
+        releases = [pod.release for pod in (self._workload.template, *self._workload.pods.values())]
+        return Endpoint.of_nodes(f"{self._desired.host_name}:{port}", releases)
 
     def _port(self) -> int | None:
         """Return the port that clients use: a shared edge has the same one for all clusters."""

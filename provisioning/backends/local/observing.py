@@ -62,6 +62,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
     is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
     # A node that is down now matters more than an earlier exit of one that runs again.
     down_first = sorted(states, key=lambda state: state.node.running)
+    port = next(iter(records.values())).ports.grpc
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
         available=healthy_partitions >= desired.size.partitions,
@@ -72,7 +73,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         damage=DAMAGE_MESSAGE if is_damaged else "",
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
-        endpoint=Endpoint(f"{address}:{next(iter(records.values())).ports.grpc}"),
+        endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
     )

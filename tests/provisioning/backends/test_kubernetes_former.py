@@ -130,7 +130,8 @@ def check_untouched(harness: KubernetesHarness, desired: DesiredCluster) -> None
 
 def check_new_engine(harness: KubernetesHarness, desired: DesiredCluster, port: int) -> None:
     """Assert that the new engine serves on the former engine's port."""
-    assert reconcile_fully(harness, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
+    address = f"{desired.host_name}:{port}"
+    assert reconcile_fully(harness, desired).endpoint == Endpoint(address, f"https://{address}")
     host = node_address(harness.cluster) if harness.settings.edge == "nodePort" else desired.host_name
     token = harness.issuer.token(desired.audience)
     with EngineClient(f"{host}:{port}", harness.settings.ca_cert, token, name=desired.host_name) as engine:

@@ -249,6 +249,19 @@ def test_unready_pod_that_matches_the_desired_state_becomes_late() -> None:
     assert not is_late(RESTORED, pod(age_seconds=60))
 
 
+@pytest.mark.parametrize(
+    ("template", "running", "has_rest"),
+    [("1.3.0", "1.3.0", True), ("1.3.0", "", True), ("1.3.0", "1.2.0", False), ("1.2.0", "1.3.0", False)],
+    ids=["upgraded", "suspended", "upgrading", "rolling back"],
+)
+def test_rest_is_reported_only_if_every_pod_serves_it(template: str, running: str, has_rest: bool) -> None:
+    started = ready(replace(DESIRED, release=replace(DESIRED.release, version=running))) if running else None
+    endpoint = observe(pod=started, stateful_set=workload(release=template)).endpoint
+
+    assert endpoint is not None
+    assert endpoint.rest == (f"https://{CLUSTER_ID}.region.example:443" if has_rest else "")
+
+
 def test_endpoint_port_depends_on_the_edge() -> None:
     objects = objects_of(ready(), service={"spec": {"ports": [{"name": "grpc", "port": 26500, "nodePort": 30111}]}})
 

@@ -203,6 +203,7 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(harness, c
     assert running.release is ReleaseState.READY
     assert running.node(0).digest == cluster.digest
     assert running.endpoint.grpc == f"localhost:{first.ports.grpc}"
+    assert running.endpoint.rest == f"https://localhost:{first.ports.grpc}"
     assert stopped.exists
     assert stopped.last_exit == ""
     assert second.process != first.process
