@@ -16,7 +16,7 @@ from common.errors import Temporary
 from provisioning import envfile, policy, selectors, trust
 from provisioning.errors import NoEndpointYet
 from provisioning.models import Cluster
-from provisioning.spec import Endpoint
+from provisioning.spec import Endpoint, is_managed
 from tenants import selectors as tenancy_read
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -100,6 +100,7 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
         download_url=f"{settings.PUBLIC_URL}/api/v1/trust",
         client_id=client_id,
         client_secret=client_secret,
+        prefers_rest=bool(row.endpoint_rest) and is_managed(row.release_id),
     )
 
 

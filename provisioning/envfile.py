@@ -20,6 +20,11 @@ from provisioning.spec import Endpoint
 CLIENT_ID_PLACEHOLDER = "<your client id>"
 SECRET_PLACEHOLDER = "<your client secret>"  # noqa: S105 - not a secret
 
+# The variables that hold the secret. A replayed response must omit them all.
+SECRET_VARIABLES = ("ZEEBE_CLIENT_SECRET", "CAMUNDA_CLIENT_SECRET")
+
+# `getOrchestrationClusterApiClient` of @camunda8/sdk takes this for mutual TLS, and fails for want of a client key.
+_NODE_SDK_BUNDLE = "CAMUNDA_CUSTOM_ROOT_CERT_PATH"
 _DOWNLOAD_FOLDER = "flowplane-trust"
 _MOUNT = "/etc/flowplane-trust"
 
@@ -45,6 +50,7 @@ class Access:
         authority: the installation's certificate authority as PEM; "" if the web process cannot read it.
         local_paths: the trust files on Flowplane's own host.
         downloads: the names of the trust files under `download_url`.
+        prefers_rest: whether clients may use REST for everything. A former engine's REST endpoint does not allow that.
     """
 
     cluster_id: UUID
@@ -57,6 +63,7 @@ class Access:
     download_url: str
     client_id: str = ""
     client_secret: str = ""
+    prefers_rest: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,13 +78,15 @@ class Format:
         """Return the file's text. Its first lines explain how to use it."""
         lines = list(self.write_lines(access))
         if not access.client_secret:
-            lines.insert(0, "# The secret was shown once, when it was created. Replace the placeholder below with it.")
+            which = "each" if sum(SECRET_PLACEHOLDER in line for line in lines) > 1 else "the"
+            advice = f"Replace {which} placeholder below with it."
+            lines.insert(0, f"# The secret was shown once, when it was created. {advice}")
         return "\n".join(lines) + "\n"
 
 
 def variables(access: Access, paths: TrustPaths) -> dict[str, str]:
     """Return the variables by name, in the order a reader would look for them."""
-    return _connection_variables(access) | _trust_variables(paths)
+    return _connection_variables(access) | _trust_variables(access, paths)
 
 
 def _connection_variables(access: Access) -> dict[str, str]:
@@ -95,12 +104,23 @@ def _connection_variables(access: Access) -> dict[str, str]:
         "CAMUNDA_OAUTH_URL": access.token_url,
         "CAMUNDA_AUTH_STRATEGY": "OAUTH",
         # Since 8.8, the Java client uses REST by default.
-        "CAMUNDA_PREFER_REST": "false",
+        **(_rest_variables(access) if access.prefers_rest else {"CAMUNDA_PREFER_REST": "false"}),
         **_as_variables(_spring_connection(access)),
     }
 
 
-def _trust_variables(paths: TrustPaths) -> dict[str, str]:
+def _rest_variables(access: Access) -> dict[str, str]:
+    """Return the names that `camunda-orchestration-sdk` and `@camunda8/orchestration-cluster-api` read."""
+    return {
+        "CAMUNDA_REST_ADDRESS": access.endpoint.rest,
+        "CAMUNDA_CLIENT_ID": access.client_id or CLIENT_ID_PLACEHOLDER,
+        "CAMUNDA_CLIENT_SECRET": access.client_secret or SECRET_PLACEHOLDER,
+        "CAMUNDA_TOKEN_AUDIENCE": str(access.cluster_id),
+    }
+
+
+def _trust_variables(access: Access, paths: TrustPaths) -> dict[str, str]:
+    late = ([] if access.prefers_rest else [_NODE_SDK_BUNDLE]) + ["ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH"]
     java = {"JAVA_TOOL_OPTIONS": f"-Djavax.net.ssl.trustStore={shlex.quote(paths.trust_store)}"}
     return {
         # The clients for Go, Java and Spring check only the engine against these.
@@ -111,20 +131,17 @@ def _trust_variables(paths: TrustPaths) -> dict[str, str]:
         "SSL_CERT_FILE": paths.bundle,
         "NODE_EXTRA_CA_CERTS": paths.bundle,
         # Node reads the line above only at its start, too early for dotenv. Its two clients read these later.
-        **(
-            {"CAMUNDA_CUSTOM_ROOT_CERT_PATH": paths.bundle, "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": paths.bundle}
-            if paths.bundle != paths.authority
-            else {}
-        ),
+        **dict.fromkeys(late if paths.bundle != paths.authority else (), paths.bundle),
         **(java if paths.trust_store else {}),
     }
 
 
 def _spring_connection(access: Access) -> dict[str, str]:
     """Return the properties under `camunda.client`. Starters before 8.8 read `auth.issuer` and `zeebe.*`."""
+    rest = dict.fromkeys(("rest-address", "zeebe.rest-address"), access.endpoint.rest)
     return {
         "mode": "self-managed",
-        "prefer-rest-over-grpc": "false",
+        **(rest if access.prefers_rest else {"prefer-rest-over-grpc": "false"}),
         **dict.fromkeys(("grpc-address", "zeebe.grpc-address"), f"https://{access.endpoint.grpc}"),
         **dict.fromkeys(("auth.token-url", "auth.issuer"), access.token_url),
         **dict.fromkeys(("auth.audience", "zeebe.audience"), str(access.cluster_id)),
@@ -160,7 +177,7 @@ def _script(access: Access, template: str, assign: Callable[[str, str], str], as
     if not access.authority:
         yield "# Flowplane could not read its authority's certificate. Ask an operator for the file named above."
         return
-    paths = _trust_variables(TrustPaths("$flowplane_authority", "$flowplane_bundle"))
+    paths = _trust_variables(access, TrustPaths("$flowplane_authority", "$flowplane_bundle"))
     script = (files("provisioning") / "env_scripts" / template).read_text(encoding="ascii")
     yield ""
     yield (
@@ -178,6 +195,10 @@ def _dotenv(access: Access) -> Iterator[str]:
     yield "# The shell format (?format=shell) works on any machine. To use this one there, change its paths:"
     yield _download_advice(access)
     yield from (_export(name, value) for name, value in variables(access, access.local_paths).items())
+    if access.prefers_rest and access.local_paths.trust_store:
+        yield "# For @camunda8/sdk in a program that loads this file after Node has started. Do not export it:"
+        yield "# getOrchestrationClusterApiClient would take it for mutual TLS."
+        yield _export(_NODE_SDK_BUNDLE, access.local_paths.bundle).removeprefix("export ")
 
 
 def _docker(access: Access) -> Iterator[str]:

@@ -40,7 +40,7 @@ from tenants.services import NewSecret
 _OPERATION_PAGE = page_serializer("Operation", schemas.OperationSchema)
 
 # Fields omitted from a replayed response.
-_SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET", "env_files")
+_SECRET_FIELDS = ("client_secret", "env_files", *(f"env.{name}" for name in envfile.SECRET_VARIABLES))
 
 # Browsers and proxies must not cache a response that contains a secret.
 _NO_STORE = {"Cache-Control": "no-store"}

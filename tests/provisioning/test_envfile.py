@@ -6,17 +6,19 @@ import os
 import ssl
 import subprocess
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from uuid import UUID
 
 import pytest
 import yaml
+from dotenv import dotenv_values
 from hypothesis import given
 from hypothesis import strategies as st
 
 from embedded.certificates import ensure_certificates
 from embedded.home import Home
-from provisioning.envfile import FORMATS, SECRET_PLACEHOLDER, Access, TrustPaths, variables
+from provisioning.envfile import FORMATS, SECRET_PLACEHOLDER, SECRET_VARIABLES, Access, TrustPaths, variables
 from provisioning.spec import Endpoint
 
 NAMES = TrustPaths("ca.pem", "ca-bundle.pem", "truststore.p12")
@@ -76,6 +78,32 @@ def render(name, **changes):
 
 def settings_in(text):
     return [line for line in text.splitlines() if not line.startswith("#")]
+
+
+def test_a_cluster_with_rest_leaves_clients_their_default_protocol():
+    before, after = variables(ACCESS, NAMES), variables(replace(ACCESS, prefers_rest=True), NAMES)
+    assert before.keys() - after.keys() == {
+        "CAMUNDA_PREFER_REST",
+        "CAMUNDA_CLIENT_PREFERRESTOVERGRPC",
+        "CAMUNDA_CUSTOM_ROOT_CERT_PATH",
+    }
+    assert dict(after.items() - before.items()) == {
+        "CAMUNDA_REST_ADDRESS": "https://engine.example:26501",
+        "CAMUNDA_CLIENT_RESTADDRESS": "https://engine.example:26501",
+        "CAMUNDA_CLIENT_ZEEBE_RESTADDRESS": "https://engine.example:26501",
+        "CAMUNDA_CLIENT_ID": "fpc_1",
+        "CAMUNDA_CLIENT_SECRET": "fps_1",
+        "CAMUNDA_TOKEN_AUDIENCE": str(UUID(int=7)),
+    }
+    assert {name for name, value in after.items() if value == "fps_1"} == set(SECRET_VARIABLES)
+
+
+def test_only_dotenv_libraries_get_the_variable_that_breaks_nodes_rest_client():
+    text = render("dotenv", prefers_rest=True)
+    assert dotenv_values(stream=StringIO(text))["CAMUNDA_CUSTOM_ROOT_CERT_PATH"] == "/home/ca-bundle.pem"
+    exported = subprocess.run(["sh", "-c", text + "env"], env={}, capture_output=True, text=True, check=True).stdout
+    assert "NODE_EXTRA_CA_CERTS=/home/ca-bundle.pem" in exported
+    assert "CAMUNDA_CUSTOM_ROOT_CERT_PATH" not in exported
 
 
 def test_a_release_without_rest_has_no_rest_address():

@@ -53,7 +53,7 @@ def test_replayed_creation_omits_the_secret_with_a_notice(api: Api, alice: Perso
     assert (again.status_code, again["Idempotent-Replay"]) == (201, "true")
     assert again.json()["id"] == first.json()["id"]
     assert again.json()["client_secret"] is None
-    assert again.json()["env"]["ZEEBE_CLIENT_SECRET"] is None
+    assert again.json()["env"]["ZEEBE_CLIENT_SECRET"] is again.json()["env"]["CAMUNDA_CLIENT_SECRET"] is None
     assert "replayed response" in again.json()["notice"]
     assert len(client.get(url).json()["items"]) == 1
     stored = json.dumps(list(IdempotencyRecord.objects.values("body", "headers")))
