@@ -5,6 +5,7 @@ The `tenants` package owns credentials and tokens, and knows nothing of clusters
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 from typing import Any
 from uuid import UUID
@@ -88,14 +89,15 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
     if not row.endpoint_grpc:
         raise NoEndpointYet("This cluster has no address yet. Try again when it is healthy.")
     names = envfile.TrustPaths(trust.AUTHORITY, trust.BUNDLE, trust.TRUST_STORE)
-    folder, ca_file = trust.published_folder(settings.CA_CERT_FILE), str(settings.CA_CERT_FILE)
+    authority, published = trust.read_certificates(settings.CA_CERT_FILE), trust.published_folder(settings.CA_CERT_FILE)
     return envfile.Access(
         cluster_id=row.pk,
         region=row.region_id,
         endpoint=Endpoint(row.endpoint_grpc, row.endpoint_rest),
         token_url=settings.TOKEN_URL,
-        authority=trust.read_certificates(settings.CA_CERT_FILE),
-        local_paths=names.in_folder(str(folder)) if folder else envfile.TrustPaths(ca_file, ca_file),
+        authority=authority,
+        local_paths=names.in_folder(str(published)) if published else _temporary_paths(names, authority),
+        is_published=published is not None,
         downloads=names,
         download_url=f"{settings.PUBLIC_URL}/api/v1/trust",
         client_id=client_id,
@@ -112,6 +114,13 @@ def trust_file(name: str) -> bytes:
             retry_after_seconds=60,
         )
     return trust.build_files(authority)[name]
+
+
+def _temporary_paths(names: envfile.TrustPaths, authority: str) -> envfile.TrustPaths:
+    """Return the CA's own file, with a bundle in this process's temporary folder if it can write one."""
+    folder = trust.provide_temporary_folder(authority) if authority else None
+    paths = names.in_folder(str(folder)) if folder else envfile.TrustPaths("")
+    return replace(paths, authority=str(settings.CA_CERT_FILE))
 
 
 def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> Cluster:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -27,14 +28,15 @@ SECRET_VARIABLES = ("ZEEBE_CLIENT_SECRET", "CAMUNDA_CLIENT_SECRET")
 _NODE_SDK_BUNDLE = "CAMUNDA_CUSTOM_ROOT_CERT_PATH"
 _DOWNLOAD_FOLDER = "flowplane-trust"
 _MOUNT = "/etc/flowplane-trust"
+_EXPORT_PATH = 'export {}="{}"'
 
 
 @dataclass(frozen=True, slots=True)
 class TrustPaths:
-    """Paths of the installation's CA, of its bundle with the public CAs, and of an optional Java trust store."""
+    """Paths of the installation's CA, of its bundle with the public CAs, and of a Java trust store; "" if absent."""
 
     authority: str
-    bundle: str
+    bundle: str = ""
     trust_store: str = ""
 
     def in_folder(self, folder: str) -> TrustPaths:
@@ -49,6 +51,7 @@ class Access:
     Attributes:
         authority: the installation's certificate authority as PEM; "" if the web process cannot read it.
         local_paths: the trust files on Flowplane's own host.
+        is_published: whether those files last. Otherwise only the web process's own container may have them.
         downloads: the names of the trust files under `download_url`.
         prefers_rest: whether clients may use REST for everything. A former engine's REST endpoint does not allow that.
     """
@@ -64,6 +67,7 @@ class Access:
     client_id: str = ""
     client_secret: str = ""
     prefers_rest: bool = False
+    is_published: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,18 +126,20 @@ def _rest_variables(access: Access) -> dict[str, str]:
 def _trust_variables(access: Access, paths: TrustPaths) -> dict[str, str]:
     late = ([] if access.prefers_rest else [_NODE_SDK_BUNDLE]) + ["ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH"]
     java = {"JAVA_TOOL_OPTIONS": f"-Djavax.net.ssl.trustStore={shlex.quote(paths.trust_store)}"}
-    return {
+    by_name = {
         # The clients for Go, Java and Spring check only the engine against these.
         "ZEEBE_CA_CERTIFICATE_PATH": paths.authority,
         **_as_variables(_spring_trust(paths)),
         "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": paths.bundle,
         "REQUESTS_CA_BUNDLE": paths.bundle,
         "SSL_CERT_FILE": paths.bundle,
-        "NODE_EXTRA_CA_CERTS": paths.bundle,
+        "NODE_EXTRA_CA_CERTS": paths.bundle or paths.authority,
         # Node reads the line above only at its start, too early for dotenv. Its two clients read these later.
-        **dict.fromkeys(late if paths.bundle != paths.authority else (), paths.bundle),
+        **dict.fromkeys(late, paths.bundle),
         **(java if paths.trust_store else {}),
     }
+    # Without a bundle, only the variables that add to a program's authorities are left.
+    return {name: value for name, value in by_name.items() if value}
 
 
 def _spring_connection(access: Access) -> dict[str, str]:
@@ -159,7 +165,7 @@ def _as_variables(properties: Mapping[str, str]) -> dict[str, str]:
 
 def _shell(access: Access) -> Iterator[str]:
     yield "# Load this file in a POSIX shell:  . ./cluster.env"
-    yield from _script(access, "trust.sh", _export, 'export {}="{}"')
+    yield from _script(access, "trust.sh", _export, _EXPORT_PATH)
 
 
 def _powershell(access: Access) -> Iterator[str]:
@@ -177,10 +183,14 @@ def _script(access: Access, template: str, assign: Callable[[str, str], str], as
     if not access.authority:
         yield "# Flowplane could not read its authority's certificate. Ask an operator for the file named above."
         return
+    yield ""
+    yield _trust_script(access, template, assign_path)
+
+
+def _trust_script(access: Access, template: str, assign_path: str) -> str:
     paths = _trust_variables(access, TrustPaths("$flowplane_authority", "$flowplane_bundle"))
     script = (files("provisioning") / "env_scripts" / template).read_text(encoding="ascii")
-    yield ""
-    yield (
+    return (
         script.replace("@ID@", hashlib.sha256(access.authority.encode()).hexdigest()[:16])
         .replace("@EXPORTS@", "\n".join(assign_path.format(*pair) for pair in paths.items()))
         .replace("@AUTHORITY@", access.authority)
@@ -190,15 +200,28 @@ def _script(access: Access, template: str, assign: Callable[[str, str], str], as
 
 def _dotenv(access: Access) -> Iterator[str]:
     yield "# Shells, dotenv libraries and `node --env-file` read this file. Its paths are on Flowplane's own host."
-    if not access.local_paths.trust_store:
-        yield "# That host has no bundle, so as printed they REPLACE the authorities that your program trusts."
+    if not access.local_paths.bundle:
+        yield "# That host has no bundle. Point SSL_CERT_FILE, REQUESTS_CA_BUNDLE and GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
+        yield "# to one, unless a shell loads this file and builds it."
     yield "# The shell format (?format=shell) works on any machine. To use this one there, change its paths:"
     yield _download_advice(access)
     yield from (_export(name, value) for name, value in variables(access, access.local_paths).items())
-    if access.prefers_rest and access.local_paths.trust_store:
+    if access.prefers_rest and access.local_paths.bundle:
         yield "# For @camunda8/sdk in a program that loads this file after Node has started. Do not export it:"
         yield "# getOrchestrationClusterApiClient would take it for mutual TLS."
         yield _export(_NODE_SDK_BUNDLE, access.local_paths.bundle).removeprefix("export ")
+    if access.authority and not access.is_published:
+        yield "# Elsewhere, a shell builds its own files, as in the shell format. Other readers skip this line."
+        # On a shared machine, another user could have put files at those temporary paths.
+        names = " ".join(dict.fromkeys((*_trust_variables(access, access.local_paths), _NODE_SDK_BUNDLE)))
+        script = _as_one_line(_trust_script(access, "trust.sh", _EXPORT_PATH))
+        yield f"[ -O {shlex.quote(access.local_paths.bundle)} ] || {{ unset {names}; {script}; }}"
+
+
+def _as_one_line(script: str) -> str:
+    """Return a command that runs the script, without a line, quote or sign that a dotenv library would interpret."""
+    escaped = re.sub(r"""['"=#]""", lambda match: f"\\0{ord(match[0]):03o}", script.replace("\\", "\\\\"))
+    return """eval "$(printf %b '{}')\"""".format(escaped.replace("\n", "\\n"))
 
 
 def _docker(access: Access) -> Iterator[str]:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import os
 import re
 import ssl
+import stat
+import tempfile
 import warnings
 from functools import lru_cache
 from pathlib import Path
@@ -49,9 +52,32 @@ def build_files(authority: str) -> dict[str, bytes]:
 
 def publish(authority_file: Path) -> None:
     """Write the files next to the CA certificate, for clients on this host. A read-only folder is not an error."""
-    if not (authority := read_certificates(authority_file)):
+    _write(authority_file.with_name(_FOLDER), read_certificates(authority_file))
+
+
+def provide_temporary_folder(authority: str) -> Path | None:
+    """Return a folder with the files, for a process without published ones; None if it cannot write one."""
+    try:
+        folder = Path(tempfile.gettempdir()) / f"{_FOLDER}-{os.geteuid()}"
+        folder.mkdir(mode=0o755, exist_ok=True)
+        found = folder.lstat()
+    except OSError:
+        return None
+    # Another user who had made this folder could choose whom the clients trust.
+    if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():
+        return None
+    if not _is_complete(folder, authority):
+        _write(folder, authority)
+    return folder if _is_complete(folder, authority) else None
+
+
+def _is_complete(folder: Path, authority: str) -> bool:
+    return read_certificates(folder / AUTHORITY) == authority and all((folder / name).exists() for name in MEDIA_TYPES)
+
+
+def _write(folder: Path, authority: str) -> None:
+    if not authority:
         return
-    folder = authority_file.with_name(_FOLDER)
     try:
         folder.mkdir(exist_ok=True)
         folder.chmod(0o755)
@@ -66,10 +92,10 @@ def publish(authority_file: Path) -> None:
 
 
 def published_folder(authority_file: Path) -> Path | None:
-    """Return the folder where `publish` wrote the files of the current authority, or None."""
+    """Return the folder where `publish` wrote the files, or None if they are missing or of another authority."""
     folder = authority_file.with_name(_FOLDER)
     published = read_certificates(folder / AUTHORITY)
-    return folder if published and published == read_certificates(authority_file) else None
+    return folder if published and read_certificates(authority_file) in (published, "") else None
 
 
 def _distinct(text: str) -> str:

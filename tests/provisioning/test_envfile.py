@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import ssl
 import subprocess
 from dataclasses import replace
@@ -123,10 +124,16 @@ def test_each_line_of_the_default_format_exports_a_quoted_value():
     assert all(line.startswith("export ") and line.endswith("'") for line in lines)
 
 
-def test_a_file_without_a_bundle_warns_and_leaves_java_alone():
-    text = render("dotenv", local_paths=TrustPaths("ca.pem", "ca.pem"))
-    assert "REPLACE the authorities" in text
-    assert "JAVA_TOOL_OPTIONS" not in text
+@pytest.mark.parametrize("name", ["dotenv", "shell", "powershell"])
+def test_a_file_without_a_bundle_only_adds_to_what_a_program_trusts(name):
+    lines = settings_in(render(name, local_paths=TrustPaths("ca.pem")))
+    assert {re.search(r"[A-Z][A-Z_]+", line)[0] for line in lines if "ca.pem" in line} == {
+        "ZEEBE_CA_CERTIFICATE_PATH",
+        "CAMUNDA_CLIENT_CACERTIFICATEPATH",
+        "CAMUNDA_CLIENT_ZEEBE_CACERTIFICATEPATH",
+        "NODE_EXTRA_CA_CERTS",
+    }
+    assert not any("SSL_CERT_FILE" in line or "JAVA_TOOL_OPTIONS" in line for line in lines)
 
 
 def test_containers_get_plain_values_with_the_paths_of_their_mount():
