@@ -12,6 +12,8 @@ from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, Conditio
 from provisioning.planner import Action, RepairDrift
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
+# The reason of `Available` while the engine serves but cannot archive its log.
+_ARCHIVE_FAILING = "ArchiveFailing"
 _NAMES = tuple(field.name for field in fields(Condition))
 
 
@@ -67,10 +69,13 @@ def derive(
         (ConditionStatus.UNKNOWN, unknown_reason) if observed is None else _availability(desired, observed)
     )
     applied = (ConditionStatus.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
+    available_message = "" if available is ConditionStatus.TRUE else message
+    if available is ConditionStatus.TRUE and observed and observed.archive_failure and desired.archives_log:
+        reason, available_message = _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
     entries = (
         (ConditionType.ACCEPTED, ConditionStatus.TRUE, "Accepted", ""),
         (ConditionType.APPLIED, *applied),
-        (ConditionType.AVAILABLE, available, reason, "" if available is ConditionStatus.TRUE else message),
+        (ConditionType.AVAILABLE, available, reason, available_message),
         (
             ConditionType.UP_TO_DATE,
             _status(observed is not None and action is None and not stalled_reason),
@@ -129,6 +134,18 @@ def from_json(rows: Sequence[Mapping[str, Any]]) -> tuple[Condition, ...]:
 def code_of(condition: Condition) -> str:
     """Convert a condition's reason back to its error code."""
     return re.sub(r"(?<!^)(?=[A-Z])", "_", condition.reason).lower()
+
+
+def archive_warning(conditions: Sequence[Condition]) -> str:
+    """Return the message that says why the engine cannot archive its log, or ""."""
+    return next((condition.message for condition in conditions if condition.reason == _ARCHIVE_FAILING), "")
+
+
+def _describe_archive_failure(cause: str) -> str:
+    return (
+        f"The log is not being archived, so the latest changes cannot be restored. {cause} The cluster keeps serving, "
+        "and the engine keeps trying. If this lasts, an operator must act."
+    )
 
 
 def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[ConditionStatus, str]:

@@ -242,6 +242,7 @@ class ObservedCluster:
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
         damage: a message about unreadable data that keeps the engine from starting, or "".
+        archive_failure: why the engine's last attempt to archive its log failed, or "".
         waits_for: a message that says what the cluster is waiting for, or "".
         endpoint: the address for clients; None until the cluster has one.
         age_seconds: the age of this observation; 0 if it is fresh.
@@ -265,6 +266,7 @@ class ObservedCluster:
     backup_detail: str = ""
     keeps_previous: bool = False
     damage: str = ""
+    archive_failure: str = ""
     waits_for: str = ""
     endpoint: Endpoint | None = None
     age_seconds: float = 0.0

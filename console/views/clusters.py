@@ -235,8 +235,8 @@ def poll_seconds(operation: OperationDetail | None) -> int:
 
 
 def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
-    """Return the messages that the operation card or the region notice already shows."""
-    shown = [operation.waits_for, operation.error_message] if operation else []
+    """Return the messages that the operation card or a notice already shows."""
+    shown = [detail.archive_warning, *([operation.waits_for, operation.error_message] if operation else [])]
     if refusal := policy.maintenance_refusal(detail.situation):
         # The condition of a cluster that could be observed has a reason of its own, and ends with the refusal.
         shown += [

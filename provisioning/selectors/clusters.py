@@ -16,6 +16,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import conditions, sql
 from provisioning.catalogue import version_order
+from provisioning.conditions import archive_warning
 from provisioning.enums import (
     Condition,
     FormerState,
@@ -98,6 +99,11 @@ class ClusterDetail:
     def is_managed(self) -> bool:
         """Whether it is on Flowplane's own engine; see `spec.is_managed`."""
         return is_managed(self.row.release_id)
+
+    @property
+    def archive_warning(self) -> str:
+        """Why the engine cannot archive its log; "" if it can, or does not try."""
+        return archive_warning(self.conditions)
 
     @property
     def notice(self) -> str:

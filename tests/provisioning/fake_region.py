@@ -73,6 +73,7 @@ class FakeRegion:
         crashing_release: engines of this release exit right after they start.
         damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
         failing: the tasks that fail: "backup", "restore".
+        archive_failure: why every engine fails to archive its log.
         age_seconds: the age of every observation.
         store: the backup store. The verb for its faults is "store".
     """
@@ -89,6 +90,7 @@ class FakeRegion:
     crashing_release: str = ""
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
+    archive_failure: str = ""
     age_seconds: float = 0.0
     jwks: Mapping[str, Any] | None = None
     region_record: Mapping[str, Any] = field(default_factory=dict)
@@ -136,6 +138,7 @@ class FakeRegion:
             if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
             else "",
             drift=cluster.drift,
+            archive_failure=self.archive_failure,
         )
 
     @staticmethod

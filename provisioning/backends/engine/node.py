@@ -52,6 +52,13 @@ _TRANSFER_FAILURES = {
     "disk_full": "The engine's disk has no space for the backup. Try again when an operator has freed some.",
     "timed_out": "The backup was not copied within 15 minutes. Try again when an operator has checked the store.",
 }
+_ARCHIVE_FAILURES = {
+    "store_unreachable": "The engine cannot reach the backup store.",
+    "store_refused": "The backup store denies the engine access.",
+    "disk_full": "The engine's disk is full.",
+    "timed_out": "The backup store is too slow.",
+}
+_OTHER_ARCHIVE_FAILURE = "The engine's log names the cause."
 _OTHER_FAILURE = "The engine could not copy the backup. See its log for the cause."
 
 
@@ -115,11 +122,13 @@ class NodeReport:
     Attributes:
         keeps_previous: it keeps rollback data from a restore or an upgrade.
         healthy_partitions: how many partitions accept commands, as far as this node can see.
+        archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
     """
 
     status: NodeStatus
     keeps_previous: bool = False
     healthy_partitions: int = 0
+    archive_failure: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +153,9 @@ class Node:
             status = NodeStatus(body["reason"] or body["state"])
             # Release 1.0 has one partition, and does not count it.
             healthy_partitions = int(body.get("healthy_partitions", status is NodeStatus.SERVING))
-            return NodeReport(status, body.get("keeps_previous") is True, healthy_partitions)
+            code = body.get("archive_failure")
+            archive_failure = _ARCHIVE_FAILURES.get(code, _OTHER_ARCHIVE_FAILURE) if code else ""
+            return NodeReport(status, body.get("keeps_previous") is True, healthy_partitions, archive_failure)
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
 

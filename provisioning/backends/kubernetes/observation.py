@@ -87,6 +87,7 @@ class Observation:
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
+            archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
             waits_for=self._waits_for() or data_detail or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
             observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),

@@ -34,6 +34,7 @@ class _NodeState:
     healthy_partitions: int = 0
     data: TaskState = TaskState.DONE
     data_detail: str = ""
+    archive_failure: str = ""
     waits_for: str = ""
     last_exit: str = ""
     age_seconds: float = 0.0
@@ -71,6 +72,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         data_detail=data_detail,
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
+        archive_failure=max(state.archive_failure for state in states),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
@@ -142,6 +144,7 @@ def _observe_running(
     return _NodeState(
         replace(node, running=True, responds=responds, healthy=is_healthy),
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
+        archive_failure=report.archive_failure,
         waits_for=report.status.message,
         last_exit=record.last_exit,
         age_seconds=age_seconds,

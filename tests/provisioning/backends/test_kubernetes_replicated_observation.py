@@ -46,6 +46,12 @@ def test_cluster_is_available_while_one_node_catches_up() -> None:
     assert observed.waits_for == f"Node 1: {NodeStatus.STARTING.message}"
 
 
+def test_one_node_reports_a_failing_archive_for_all() -> None:
+    failing = NodeState(replace(SERVING.report, archive_failure="The store is down."))
+
+    assert observe(SERVING, failing, SERVING).archive_failure == "The store is down."
+
+
 def test_cluster_is_unavailable_while_a_partition_has_no_leader() -> None:
     observed = observe(*(NodeState(NodeReport(NodeStatus.SERVING, healthy_partitions=count)) for count in (1, 2, 0)))
 

@@ -1,0 +1,22 @@
+"""What the control plane reads from a node's status."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from provisioning.backends.engine.node import Node, NodeStatus
+
+
+@pytest.mark.parametrize(
+    ("fields", "cause"),
+    [
+        ({}, ""),
+        ({"archive_failure": ""}, ""),
+        ({"archive_failure": "store_refused"}, "The backup store denies the engine access."),
+        ({"archive_failure": "of_a_later_release"}, "The engine's log names the cause."),
+    ],
+)
+def test_a_failing_archive_is_described_and_leaves_the_node_healthy(fields, cause):
+    response = SimpleNamespace(content={"state": "serving", "reason": "", **fields})
+    report = Node(SimpleNamespace(request=lambda *_, **__: response)).report()
+    assert (report.status, report.archive_failure) == (NodeStatus.SERVING, cause)
