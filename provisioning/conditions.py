@@ -53,6 +53,7 @@ def derive(
     deletion_requested: bool,
     stalled_reason: str = "",
     unobserved_reason: str = "region_unreachable",
+    held_reason: str = "",
     message: str = "",
 ) -> tuple[Condition, ...]:
     """Return the current conditions, without transition times.
@@ -62,6 +63,8 @@ def derive(
         action: the next action; None if the cluster has converged.
         stalled_reason: error code of the permanent failure, or "".
         unobserved_reason: error code that explains why `observed` is None.
+        held_reason: error code of a refusal that holds back every action, or "". `message` then describes it, and it
+            is the reason of each condition that repeats that message.
         message: what the cluster is waiting for, or what went wrong.
     """
     unknown_reason = _camel_case(unobserved_reason)
@@ -72,6 +75,10 @@ def derive(
     available_message = "" if available is ConditionStatus.TRUE else message
     if available is ConditionStatus.TRUE and observed and observed.archive_failure and desired.archives_log:
         reason, available_message = _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
+    progress = "Converged" if action is None else _camel_case(action.step)
+    if held_reason:
+        reason = reason if available is ConditionStatus.TRUE else _camel_case(held_reason)
+        progress = _camel_case(held_reason) if _is_degraded(action, observed) else progress
     entries = (
         (ConditionType.ACCEPTED, ConditionStatus.TRUE, "Accepted", ""),
         (ConditionType.APPLIED, *applied),
@@ -79,7 +86,7 @@ def derive(
         (
             ConditionType.UP_TO_DATE,
             _status(observed is not None and action is None and not stalled_reason),
-            "Converged" if action is None else _camel_case(action.step),
+            progress,
             "" if action is None else _describe_action(action, observed, message),
         ),
         (
@@ -169,9 +176,15 @@ def _describe_action(action: Action, observed: ObservedCluster | None, message: 
         return title
     if isinstance(action, RepairDrift):
         return f"{title}: {observed.drift}"
-    # `Available` has no message while the cluster serves, so this is the only place that explains an unhealthy node.
-    is_degraded = observed.available and action.step in (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
-    return f"{title}: {message}" if is_degraded and message else title
+    # `Available` lacks the message while the cluster serves, so this is the only place that explains an unhealthy node.
+    return f"{title}: {message}" if _is_degraded(action, observed) and message else title
+
+
+def _is_degraded(action: Action | None, observed: ObservedCluster | None) -> bool:
+    """Return whether the cluster serves while one of its nodes is down or unhealthy."""
+    if action is None or observed is None:
+        return False
+    return observed.available and action.step in (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
 
 
 def _status(value: bool) -> ConditionStatus:

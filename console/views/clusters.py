@@ -238,10 +238,5 @@ def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) ->
     """Return the messages that the operation card or a notice already shows."""
     shown = [detail.archive_warning, *([operation.waits_for, operation.error_message] if operation else [])]
     if refusal := policy.maintenance_refusal(detail.situation):
-        # The condition of a cluster that could be observed has a reason of its own, and ends with the refusal.
-        shown += [
-            condition.message
-            for condition in detail.conditions
-            if code_of(condition) == refusal.code or condition.message.endswith(refusal.message)
-        ]
+        shown += [condition.message for condition in detail.conditions if code_of(condition) == refusal.code]
     return shown

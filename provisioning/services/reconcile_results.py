@@ -27,7 +27,7 @@ from provisioning.enums import (
     StepState,
     is_true,
 )
-from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted
+from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills, former_engines
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
@@ -150,6 +150,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         deletion_requested=row.lifecycle == Lifecycle.DELETED,
         stalled_reason=result.error_code if result.is_stall else "",
         unobserved_reason=result.error_code,
+        held_reason=result.error_code if result.error_code == InMaintenance.code else "",
         message=result.error_message or result.waits_for,
     )
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())

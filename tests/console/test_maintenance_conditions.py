@@ -23,8 +23,8 @@ from tests.factories import Person
     ("reason", "message", "is_shown"),
     [
         ("InMaintenance", "Worded in another way.", False),
-        ("EngineNotRunning", "{refusal}", False),
-        ("PartitionsNotHealthy", "Start the engine: {refusal}", False),
+        ("InMaintenance", "Start the engine: {refusal}", False),
+        ("EngineNotRunning", "Another cause. {refusal}", True),
         ("EngineNotRunning", "The storage system is in maintenance.", True),
     ],
 )

@@ -27,6 +27,14 @@ def test_a_healthy_engine_is_available_and_up_to_date() -> None:
     assert conditions[ConditionType.STALLED].status is ConditionStatus.FALSE
 
 
+@pytest.mark.parametrize("is_available", [False, True])
+def test_the_condition_that_repeats_a_refusal_has_its_code(is_available: bool) -> None:
+    observed = replace(STOPPED, available=is_available)
+    action = next_action(desired(), observed)
+    derived = derive(desired(), observed, action, deletion_requested=False, held_reason="held", message="why")
+    assert [code_of(condition) for condition in derived if "why" in condition.message] == ["held"]
+
+
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     conditions = conditions_by_type(desired(audience="a/2"), HEALTHY)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE
