@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import grpc
 
@@ -21,6 +22,7 @@ PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
   </process>
 </definitions>"""
 TIMEOUT_SECONDS = 60.0
+REST_CLIENT = Path(__file__).with_name("rest_client.py")
 
 
 def retry_rpc(call: Callable[[], object]) -> None:

@@ -14,7 +14,7 @@ from embedded.http_client import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from engine.tests.go_tools import build_go_tool
-from tests.e2e.engine import is_accepted, is_refused, wait_until_accepted
+from tests.e2e.engine import REST_CLIENT, is_accepted, is_refused, wait_until_accepted
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -61,6 +61,16 @@ def test_the_shell_file_needs_no_file_of_the_installation(stack, customer, varia
     script, zbctl = created["env_files"]["shell"], build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
     assert str(stack.home.root) not in script
     assert "Leader, Healthy" in run_script(script + '"$ZBCTL" status', tmp_path, ZBCTL=zbctl)
+
+
+@pytest.mark.parametrize("file_format", ["shell", "dotenv"])
+def test_the_python_sdk_runs_a_process_over_rest_with_only_the_env_file(customer, variables, tmp_path, file_format):
+    path = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}"
+    # Without an address, the SDK would call hosts of its own choice.
+    assert customer.api("GET", path)["endpoint"]["rest"] == f"https://{variables['ZEEBE_ADDRESS']}"
+    created = customer.api("POST", f"{path}/credentials", {"name": f"rest-{file_format}"})
+    script = created["env_files"][file_format] + 'python -P "$PROGRAM" order'
+    assert run_script(script, tmp_path, PROGRAM=REST_CLIENT) == "completed\n"
 
 
 def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):

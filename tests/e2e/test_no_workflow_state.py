@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import grpc
 import pytest
@@ -17,6 +19,7 @@ from pyzeebe.proto import gateway_pb2_grpc
 
 import examples.order_fulfilment
 from embedded.http_client import wait_for
+from provisioning.backends.local.layout import RegionFolder
 from tests.e2e.canaries import (
     control_plane_files,
     files,
@@ -29,7 +32,7 @@ from tests.e2e.canaries import (
     segments,
 )
 from tests.e2e.clusters import mark_time
-from tests.e2e.engine import retry_rpc
+from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -46,6 +49,7 @@ CANARIES = (
     "error message",
     "worker name",
     "resource name",
+    "REST traffic",
 )
 
 
@@ -103,7 +107,7 @@ def first_job(stub: Any, call: dict[str, Any], canaries: Mapping[str, str]) -> A
     return wait_for(check, seconds=120, what="The first job")
 
 
-def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
+def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
     with monitor_redis(stack.home) as monitor:
@@ -115,6 +119,9 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
         archive = f"/clusters/{cluster_id}/archive"
         wait_for(lambda: customer.api("GET", archive)["earliest"], seconds=60, what="The first restore point")
         run_workflow(variables, token, canaries)
+        assert variables["CAMUNDA_REST_ADDRESS"]
+        program = [sys.executable, "-P", REST_CLIENT, canaries["REST traffic"]]
+        subprocess.run(program, cwd=tmp_path, env=variables, check=True, timeout=240)
         as_of = mark_time()
         # Now that the engine has data, run everything that observes a cluster: stop, start, backup, restore and the
         # read endpoints.
@@ -136,6 +143,8 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
     assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"
+    logs = list(files(RegionFolder(stack.home.region / "local").cluster(UUID(cluster_id)).node(0).log))
+    assert any(content for _, content in logs), "the engine has no log"
     # Positive control: each search must find a string that is known to be there.
     control = {"cluster id": cluster_id}
     for name, chunks in {
@@ -158,5 +167,6 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
         *find_canaries(canaries, redis_keys(stack.home)),
         *find_canaries(canaries, monitor.chunks()),
         *find_canaries(canaries, control_plane_files(stack.home)),
+        *find_canaries(canaries, iter(logs)),
     ]
     assert found == []

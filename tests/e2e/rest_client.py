@@ -1,0 +1,54 @@
+"""A customer's program: it runs one order over REST with the official Python SDK, configured by its environment.
+
+Its argument becomes part of every name and value that the engine sees.
+"""
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+from camunda_orchestration_sdk import CamundaClient, errors, models
+
+MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" id="file" targetNamespace="urn:tests">
+  <process id="{mark}" isExecutable="true">
+    <startEvent id="begin"/>
+    <sequenceFlow id="to-pack" sourceRef="begin" targetRef="pack"/>
+    <serviceTask id="pack"><extensionElements><zeebe:taskDefinition type="{mark}"/></extensionElements></serviceTask>
+    <sequenceFlow id="to-approve" sourceRef="pack" targetRef="approve"/>
+    <userTask id="approve">
+      <extensionElements><zeebe:userTask/><zeebe:assignmentDefinition assignee="=packer"/></extensionElements>
+    </userTask>
+  </process>
+</definitions>"""
+
+
+def run_order(client, mark):
+    model = Path(f"{mark}.bpmn")
+    model.write_text(MODEL.format(mark=mark))
+    client.deploy_resources_from_files([model])
+    creation = {"processDefinitionId": mark, "variables": {"customer": mark}}
+    instance = client.create_process_instance(data=models.ProcessCreationById.from_dict(creation))
+
+    activation = {"type": mark, "worker": mark, "timeout": 60_000, "maxJobsToActivate": 1, "requestTimeout": 20_000}
+    (job,) = client.activate_jobs(data=models.JobActivationRequest.from_dict(activation)).jobs
+    assert job.variables.to_dict() == {"customer": mark}
+    client.complete_job(job.job_key, data=models.JobCompletionRequest.from_dict({"variables": {"packer": mark}}))
+
+    search = {"filter": {"processInstanceKey": instance.process_instance_key, "state": "CREATED"}}
+    (task,) = client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(search)).items
+    assert task.assignee == mark
+    completion = models.UserTaskCompletionRequest.from_dict({"variables": {"note": mark}})
+    client.complete_user_task(task.user_task_key, data=completion)
+    assert client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(search)).items == []
+
+    # A rejection quotes the request, and must not be logged either.
+    with suppress(errors.UnexpectedStatus):
+        unknown = {"processDefinitionId": f"{mark}-unknown"}
+        client.create_process_instance(data=models.ProcessCreationById.from_dict(unknown))
+
+
+if __name__ == "__main__":
+    with CamundaClient() as sdk:
+        run_order(sdk, sys.argv[1])
+    print("completed")
