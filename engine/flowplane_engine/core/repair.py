@@ -7,15 +7,25 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.core.catching import is_event_subprocess
+from flowplane_engine.core.ad_hoc import plan_migrated_variables
+from flowplane_engine.core.catching import is_event_subprocess, is_interrupted
 from flowplane_engine.core.events import (
+    ConditionSubscribed,
     ElementMigrated,
     MessageSubscribed,
     SignalSubscribed,
     Step,
     TimerStarted,
 )
-from flowplane_engine.core.instances import Incident, MessageSubscription, PostponedStep, SignalSubscription, Timer
+from flowplane_engine.core.instances import (
+    ConditionSubscription,
+    Incident,
+    MessageSubscription,
+    PostponedStep,
+    SignalSubscription,
+    Subscription,
+    Timer,
+)
 from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTES, check_room
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
@@ -27,7 +37,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.graph import Element, EventType, Process
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
-    from flowplane_engine.core.instances import ElementInstance, Subscription
+    from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
 
@@ -200,14 +210,22 @@ class Repair:
             descendant for descendant in process_instance.walk() if descendant.process_instance is process_instance
         ]
         plans = [self._plan_move(instance, process, element_ids) for instance in moving]
+        writes = plan_migrated_variables((instance, target) for instance, target, _ in plans)
         if process_instance.correlation_key:
             self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
         for instance, target, waits in plans:
             subscriptions = _subscriptions(instance)
+            checked = {_identify_condition(wait, element_ids) for wait in _checked_conditions(instance)}
             self._tokens.emit(ElementMigrated(instance.key, process.key, target.index))
             for subscription in subscriptions:
                 self._tokens.end_wait(subscription)
             self._catcher.open_waits(instance, waits)
+            for wait in _checked_conditions(instance):
+                if _identify_condition(wait, {}) in checked:
+                    # A second check would trigger a non-interrupting event again.
+                    del self._tokens.changes.unchecked[wait.key]
+        for key, variables in writes:
+            self._tokens.write(key, variables)
 
     def _plan_move(
         self, instance: ElementInstance, process: Process, element_ids: Mapping[str, str]
@@ -225,11 +243,10 @@ class Repair:
         open_waits = {wait.element: wait for wait in _subscriptions(instance)}
         waits: list[PlannedWait] = []
         added: list[Element] = []
-        is_interrupted = _is_interrupted(instance)
         for element in target.catches:
             old = counterparts.get(_identity(element, {}))
             if old is None:
-                if not (is_interrupted and is_event_subprocess(element)):
+                if not (is_interrupted(instance) and is_event_subprocess(element)):
                     added.append(element)
             elif old in open_waits:
                 waits.append(self._renew(open_waits[old], element))
@@ -254,6 +271,8 @@ class Repair:
             case SignalSubscription():
                 name = wait.name
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, name)
+            case ConditionSubscription():
+                return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
 
 
 def find_element_instance(state: State, key: int) -> ElementInstance:
@@ -296,6 +315,9 @@ def _list_scopes(element: Element) -> list[Element]:
 
 
 def _find_child(scope: ElementInstance, element: Element) -> ElementInstance | None:
+    if element.behavior is Behavior.AD_HOC_FLOW:
+        # Each activation in an ad hoc subprocess has its own variables and result.
+        return None
     return next((child for child in scope.children if child.element is element), None)
 
 
@@ -322,7 +344,16 @@ def _find_sources(join: Element) -> dict[int, str]:
 
 
 def _subscriptions(instance: ElementInstance) -> list[Subscription]:
-    return [wait for wait in instance.waits if isinstance(wait, (Timer, MessageSubscription, SignalSubscription))]
+    return [wait for wait in instance.waits if isinstance(wait, Subscription)]
+
+
+def _checked_conditions(instance: ElementInstance) -> list[ConditionSubscription]:
+    """Return the subscriptions to conditions whose check is neither postponed nor blocked."""
+    return [it for it in instance.waits if isinstance(it, ConditionSubscription) and not it.due and not it.incident]
+
+
+def _identify_condition(wait: ConditionSubscription, element_ids: Mapping[str, str]) -> tuple[str, str]:
+    return element_ids.get(wait.element.id, wait.element.id), wait.condition.expression.text
 
 
 def _identity(element: Element, element_ids: Mapping[str, str]) -> tuple[str, EventType | None]:
@@ -341,12 +372,6 @@ def _has_started(instance: ElementInstance) -> bool:
     )
 
 
-def _is_interrupted(instance: ElementInstance) -> bool:
-    """Return whether an event subprocess has ended everything else in a scope."""
-    elements = (child.element for child in instance.children)
-    return any(is_event_subprocess(element) and element.is_interrupting for element in elements)
-
-
 def _scope_around(instance: ElementInstance, scope_id: str) -> ElementInstance:
     while instance.element.id != scope_id:
         assert instance.parent is not None
@@ -362,7 +387,8 @@ def _counterpart(element: Element, process: Process, element_ids: Mapping[str, s
     if scope is None:
         return None
     if element.scope.body is element:
-        return scope.body
+        body = scope.body
+        return body if body is not None and (body.ad_hoc is None) == (element.ad_hoc is None) else None
     target = process.by_id.get(element_ids.get(element.id, element.id))
     if target is None or target.scope is not scope:
         return None

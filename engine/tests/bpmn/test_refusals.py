@@ -3,10 +3,12 @@
 import pytest
 from flowplane_engine.bpmn.reader import ModelError
 from tests.bpmn.build import (
+    ad_hoc,
     boundary,
     call,
     catch,
     compensation,
+    condition,
     definition,
     element,
     end,
@@ -20,6 +22,7 @@ from tests.bpmn.build import (
     link,
     loop,
     message,
+    parallel,
     process,
     read_resource,
     receive_task,
@@ -55,6 +58,11 @@ def test_all_problems_of_a_file_are_reported_together():
     ]
 
 
+def test_two_start_events_cannot_have_the_same_condition():
+    file = process([start("a", condition("=go"))], [start("b", condition("= go"))])
+    assert problems(file) == ["The start event 'b' has the same condition as 'a'."]
+
+
 LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", eventType="start", type="log"))
 
 
@@ -62,9 +70,25 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
     ("part", "problem"),
     [
         (element("transaction", "x", content=tag("task", id="a")), "The transaction 'x' is not supported yet."),
+        (ad_hoc("x", throw("a")), "The ad hoc subprocess 'x' has no activity."),
+        (ad_hoc("x", start("s"), task("a")), "The start event 's' cannot be in an ad hoc subprocess."),
+        (ad_hoc("x", task("a"), end("e")), "The end event 'e' cannot be in an ad hoc subprocess."),
         (
-            element("adHocSubProcess", "x", content=tag("task", id="a")),
-            "The ad hoc subprocess 'x' is not supported yet.",
+            ad_hoc("x", task("a"), extensions=tag("zeebe:taskDefinition", type="agent")),
+            "The ad hoc subprocess 'x' is implemented by a job worker, which is not supported yet.",
+        ),
+        (
+            ad_hoc("x", task("a"), ordering="Sequential"),
+            "The ad hoc subprocess 'x' has 'Sequential' as its ordering; only 'Parallel' is supported yet.",
+        ),
+        (
+            ad_hoc("x", task("a"), results="all"),
+            "The ad hoc subprocess 'x' needs both an output collection and an output element, or neither.",
+        ),
+        (
+            ad_hoc("x", [task("a"), task("c"), parallel("join")], [task("b"), "join"]),
+            "The parallel gateway 'join' joins 'a' and 'b', which are activated separately: "
+            "put a parallel gateway before them.",
         ),
         (element("servicetask", "x"), "The servicetask 'x' is not supported yet."),
         (
@@ -88,8 +112,13 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         ),
         (
             catch("x", element("conditionalEventDefinition", "c")),
-            "The intermediate catch event 'x' has a conditional event, which is not supported yet.",
+            "The intermediate catch event 'x' has a conditional event without a condition.",
         ),
+        (
+            catch("x", condition("=go", events="create, delete")),
+            "The intermediate catch event 'x' has the variable event 'delete'; only 'create' and 'update' exist.",
+        ),
+        (throw("x", condition("=go")), "The intermediate throw event 'x' cannot have a conditional event."),
         (
             catch("x", timer("PT1S"), content=tag("signalEventDefinition")),
             "The intermediate catch event 'x' has several events, which is not supported yet.",
