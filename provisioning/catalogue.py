@@ -93,12 +93,14 @@ DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="l
 RELEASES = (
     ReleaseEntry("1.0.0", is_offered=False),
     ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
-    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",)),
+    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
+    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0")),
 )
+CURRENT_RELEASE = RELEASES[-1].version
 
 CHANNELS = (
-    ChannelEntry("stable", "Stable", default_release="1.2.0", releases=("1.2.0",)),
-    ChannelEntry("next", "Next", default_release="1.2.0", releases=("1.2.0",)),
+    ChannelEntry("stable", "Stable", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
+    ChannelEntry("next", "Next", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
@@ -113,9 +115,8 @@ SIZES = (
     SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
 )
 
-# Only the former engine used these. The columns may still be written, and the REST fields are still sent.
+# Only the former engine used these. The columns may still be written, and the REST field is still sent.
 UNUSED_FIELDS_WARNING = (
     "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
-    "sha256, main_class and restore_class of releases; the REST fields `plan_types[].gateway` and "
-    "`releases[].serves_rest`."
+    "sha256, main_class and restore_class of releases; the REST field `plan_types[].gateway`."
 )

@@ -5,7 +5,7 @@ Pure: no Django, no clock, no input or output.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from hashlib import sha256
@@ -69,6 +69,11 @@ FIRST_ARCHIVING_RELEASE = "1.2.0"
 def can_archive(release: str) -> bool:
     """Return whether this engine release can archive its log. Earlier releases would ignore the setting."""
     return is_managed(release) and not release.startswith(("1.0.", "1.1."))
+
+
+def serves_rest(release: str) -> bool:
+    """Return whether this release of Flowplane's engine serves REST, which it does from 1.3.0 on."""
+    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2."))
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,6 +189,14 @@ class Endpoint:
     grpc: str
     rest: str = ""
 
+    @classmethod
+    def of_nodes(cls, address: str, releases: Collection[str]) -> Endpoint:
+        """Return the endpoint of nodes with these releases, which serve REST on the port of gRPC.
+
+        A client may reach any node, so a cluster in a rolling upgrade has REST only once all of them serve it.
+        """
+        return cls(address, f"https://{address}" if releases and all(map(serves_rest, releases)) else "")
+
 
 @dataclass(frozen=True, slots=True)
 class ObservedNode:
@@ -229,6 +242,7 @@ class ObservedCluster:
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
         damage: a message about unreadable data that keeps the engine from starting, or "".
+        archive_failure: why the engine's last attempt to archive its log failed, or "".
         waits_for: a message that says what the cluster is waiting for, or "".
         endpoint: the address for clients; None until the cluster has one.
         age_seconds: the age of this observation; 0 if it is fresh.
@@ -252,6 +266,7 @@ class ObservedCluster:
     backup_detail: str = ""
     keeps_previous: bool = False
     damage: str = ""
+    archive_failure: str = ""
     waits_for: str = ""
     endpoint: Endpoint | None = None
     age_seconds: float = 0.0

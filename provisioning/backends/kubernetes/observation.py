@@ -87,6 +87,7 @@ class Observation:
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
+            archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
             waits_for=self._waits_for() or data_detail or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
             observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),
@@ -242,7 +243,10 @@ class Observation:
 
     def _endpoint(self) -> Endpoint | None:
         port = self._port()
-        return Endpoint(f"{self._desired.host_name}:{port}") if self._workload.stateful_set and port else None
+        if not self._workload.stateful_set or not port:
+            return None
+        releases = [pod.release for pod in (self._workload.template, *self._workload.pods.values())]
+        return Endpoint.of_nodes(f"{self._desired.host_name}:{port}", releases)
 
     def _port(self) -> int | None:
         """Return the port that clients use: a shared edge has the same one for all clusters."""

@@ -34,6 +34,7 @@ class _NodeState:
     healthy_partitions: int = 0
     data: TaskState = TaskState.DONE
     data_detail: str = ""
+    archive_failure: str = ""
     waits_for: str = ""
     last_exit: str = ""
     age_seconds: float = 0.0
@@ -62,6 +63,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
     is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
     # A node that is down now matters more than an earlier exit of one that runs again.
     down_first = sorted(states, key=lambda state: state.node.running)
+    port = next(iter(records.values())).ports.grpc
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
         available=healthy_partitions >= desired.size.partitions,
@@ -70,9 +72,10 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         data_detail=data_detail,
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
+        archive_failure=max(state.archive_failure for state in states),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
-        endpoint=Endpoint(f"{address}:{next(iter(records.values())).ports.grpc}"),
+        endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
     )
@@ -141,6 +144,7 @@ def _observe_running(
     return _NodeState(
         replace(node, running=True, responds=responds, healthy=is_healthy),
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
+        archive_failure=report.archive_failure,
         waits_for=report.status.message,
         last_exit=record.last_exit,
         age_seconds=age_seconds,
