@@ -48,6 +48,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         pauses_appends: it asks all leaders to wait with their appends, until it has found the ends of all logs.
         is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
         max_format: the highest data format that it reads.
+        wall_ms: the time of its system clock.
     """
 
     node_id: int
@@ -60,6 +61,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     pauses_appends: bool = False
     is_short_of_disk: bool = False
     max_format: int = 2
+    wall_ms: int = 0
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

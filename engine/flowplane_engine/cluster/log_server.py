@@ -65,6 +65,7 @@ class ClusterLogServer(LogServer):
         self.is_current = False
         self._identity = identity
         self._exits = 0
+        self._had_full_disk = False
         self._bound = _to_bind(own), _to_bind(settings.log_routes[node_id])
         routes = (f'"nats://{route}"' for other, route in enumerate(settings.log_routes) if other != node_id)
         self._settings = _CONFIGURATION.format(
@@ -103,6 +104,15 @@ class ClusterLogServer(LogServer):
                 self.launch(self._settings, self._identity.password)
             except OSError as error:
                 logger.error("log_server_not_started reason=%s", error.strerror)
+
+    def watch_disk(self, *, is_full: bool) -> None:
+        """Restart a lagging server when its disk has space again: after a failed write, it never writes again."""
+        if is_full:
+            self._had_full_disk = True
+        elif self._had_full_disk and not self.is_current:
+            logger.warning("log_server_restarted reason=disk_was_full")
+            self._had_full_disk = False
+            self.kill()
 
     async def check(self, logs: Sequence[ReplicatedLog]) -> None:
         """Find out whether the server has caught up. Both it and each log's leading server must say so."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine import __version__
 from flowplane_engine.cluster import heartbeats
 from flowplane_engine.cluster.calls import PeerCalls
+from flowplane_engine.cluster.common_time import CommonTime
 from flowplane_engine.cluster.connection import ClusterConnection
 from flowplane_engine.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
 from flowplane_engine.cluster.identity import ClusterIdentity
@@ -22,7 +23,7 @@ from flowplane_engine.cluster.salvage import salvage_logs
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
-from flowplane_engine.node.clock import EngineClock
+from flowplane_engine.node.clock import EngineClock, read_wall_ms
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.layout import FORMAT
 from flowplane_engine.node.node import Member, Node
@@ -56,7 +57,7 @@ class ClusterNode(Node):
 
     def __init__(self, settings: Settings, folder: DataFolder, origin: Origin, capacity: Capacity) -> None:
         """Join a cluster with the data in a folder that this node has opened."""
-        cluster, layout, clock = settings.cluster, folder.layout, EngineClock()
+        cluster, layout, clock = settings.cluster, folder.layout, EngineClock(self._read_time)
         assert cluster is not None
         identity = ClusterIdentity(cluster, layout, origin)
         self._server = ClusterLogServer(folder, cluster, identity) if layout.has_log_server else None
@@ -71,6 +72,7 @@ class ClusterNode(Node):
         self._pauses_appends = False
         self._token = secrets.token_hex(8)
         self._peers = Peers()
+        self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
         self._copies = SnapshotCopies(replicas, self._peers, self._calls)
         self._leadership = Leadership(layout, [self._describe()])
@@ -196,6 +198,11 @@ class ClusterNode(Node):
         """Whether this node has listened long enough to know every node that is alive."""
         return self._connected_ticks >= DEAD_TICKS
 
+    def _read_time(self) -> int | None:
+        """A node that has just started relies on its own clock alone only if it has to lead."""
+        is_needed = self._time.has_other_clocks or any(replica.term for replica in self.replicas.values())
+        return self._time.read_ms() if is_needed else None
+
     def _describe(self) -> Heartbeat:
         reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
         host, port = self.address
@@ -210,6 +217,7 @@ class ClusterNode(Node):
             pauses_appends=self._pauses_appends,
             is_short_of_disk=self.capacity.shortage in {Shortage.DISK_LOW, Shortage.DISK_FULL},
             max_format=FORMAT,
+            wall_ms=read_wall_ms(),
         )
 
     async def _tick(self) -> None:
@@ -219,6 +227,8 @@ class ClusterNode(Node):
             for peer in self._peers.tick():
                 logger.info("node_gone node=%d", peer.node_id)
                 self._calls.give_up_on(peer.token)
+            if self._server is not None:
+                self._server.watch_disk(is_full=self.capacity.shortage is Shortage.DISK_FULL)
             await self._send_heartbeat()
 
     async def _report_news(self) -> None:
@@ -235,6 +245,7 @@ class ClusterNode(Node):
         heartbeat = heartbeats.decode_heartbeat(message)
         if heartbeat.node_id == self.layout.node_id:
             return
+        self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         previous = self._peers.hear(heartbeat)
         if previous is None or previous.token != heartbeat.token:
             logger.info("node_seen node=%d version=%s", heartbeat.node_id, heartbeat.version)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from collections.abc import Callable
 
 logger = logging.getLogger(__name__)
 
@@ -21,7 +22,8 @@ def read_wall_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _read_steady_ms() -> int:
+def read_steady_ms() -> int:
+    """Return the milliseconds of a clock that never jumps."""
     return time.clock_gettime_ns(_STEADY_CLOCK) // 1_000_000
 
 
@@ -31,15 +33,19 @@ class EngineClock:
     If the system clock stays behind, the earlier time was wrong, and this clock moves backwards too.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, read_source: Callable[[], int | None] | None = None) -> None:
+        """`read_source` takes the place of the system clock. It returns None while it does not know the time."""
+        self._read_source = read_source or read_wall_ms
         self._last = 0
-        self._read_at = _read_steady_ms()
+        self._read_at = read_steady_ms()
         self._ahead_since: int | None = None
 
     def read_ms(self) -> int:
         """Return the milliseconds since 1970."""
         # In this order: a pause between the two must not count twice.
-        wall, steady = read_wall_ms(), _read_steady_ms()
+        wall, steady = self._read_source(), read_steady_ms()
+        if wall is None:
+            return max(read_wall_ms(), self._last)
         self._last = max(wall, self._last + steady - self._read_at)
         self._read_at = steady
         if self._last - wall <= TOLERANCE_MS:
@@ -53,9 +59,10 @@ class EngineClock:
 
     def continue_from(self, time_ms: int) -> None:
         """Treat a time found in the log as already passed."""
-        self._last = max(self.read_ms(), time_ms)
+        self.read_ms()
+        self._last = max(self._last, time_ms)
 
     @property
     def ahead_ms(self) -> int:
-        """Return how far the engine's time is ahead of a system clock that moved backwards."""
-        return max(self.read_ms() - read_wall_ms(), 0)
+        """Return how far the engine's time is ahead of the system clock. It is behind if other nodes outvote that."""
+        return self.read_ms() - read_wall_ms()

@@ -26,7 +26,7 @@ GAUGES = {
     "unarchived_records": "Records that still have to be archived",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node",
-    "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock",
+    "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock; negative if behind",
 }
 COUNTERS = {
     "commands": "Commands that were run",

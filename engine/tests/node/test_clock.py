@@ -13,12 +13,12 @@ PROGRAM = """
 import pathlib, sys
 from flowplane_engine.__main__ import main
 from flowplane_engine.node import clock
-file, wall, steady = pathlib.Path(sys.argv.pop(1)), clock.read_wall_ms, clock._read_steady_ms
+file, wall, steady = pathlib.Path(sys.argv.pop(1)), clock.read_wall_ms, clock.read_steady_ms
 offsets = [0, 0]
 def read_wall():
     offsets[:] = map(int, file.read_text().split())
     return wall() + 1000 * offsets[0]
-clock.read_wall_ms, clock._read_steady_ms = read_wall, lambda: steady() + 1000 * offsets[1]
+clock.read_wall_ms, clock.read_steady_ms = read_wall, lambda: steady() + 1000 * offsets[1]
 main()
 """
 PAUSE = process(start(), catch("wait", timer("=pause")), service_task("pay"), end())
