@@ -42,7 +42,12 @@ class Tool:
 NPM = Tool("npm", ("nodejs", "npm"), "fetches the console's front-end files")
 CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the console in the tests")
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
-DEVELOPMENT = (NPM, CHROMIUM, FAKETIME)
+FAULT_TOOLS = (
+    Tool("ip", ("iproute2",), "makes a network for the engine's fault tests"),
+    Tool("nft", ("nftables",), "partitions that network"),
+    Tool("strace", ("strace",), "slows a disk down in those tests"),
+)
+DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS)
 TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
 
 

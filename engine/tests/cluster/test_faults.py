@@ -1,11 +1,8 @@
 """Nodes and log servers fail and are replaced under load: clients that retry see no error, and nothing is lost."""
 
 import json
-import os
-import random
 import shutil
 import signal
-import time
 from contextlib import ExitStack
 
 import grpc
@@ -24,49 +21,6 @@ pytestmark = pytest.mark.timeout(900)
 def cluster(tmp_path):
     with Cluster(tmp_path) as cluster:
         yield cluster
-
-
-def break_one(cluster, load, fault, node_id):
-    """Break one node's part of the cluster, wait for progress without it, and mend it."""
-    node = cluster.nodes[node_id]
-    match fault:
-        case "node":
-            node.kill()
-        case "machine":
-            cluster.kill_machine(node_id)
-        case "log server":
-            node.log_server().kill()
-        case "pause":
-            with cluster.paused(node_id):
-                cluster.wait_until(lambda: not {None, node_id} & set(cluster.leaders().values()))
-    load.advance()
-    cluster.start(*([node_id] if node.process.poll() is not None else []))
-
-
-def test_each_kind_of_failure_under_load(cluster):
-    with (load := Load(cluster)).running():
-        for node_id, fault in enumerate(["node", "machine", "log server", "pause"]):
-            load.advance()
-            break_one(cluster, load, fault, node_id % 3)
-        for node_id in range(3):
-            cluster.kill_machine(node_id)
-        cluster.start(0, 1, 2)
-        load.advance()
-
-    load.check()
-
-
-@pytest.mark.chaos
-@pytest.mark.timeout(3600)
-def test_random_failures_under_load(cluster):
-    rng = random.Random(int(os.environ.get("SEED") or 1))
-    with (load := Load(cluster, padding=5000, pause=0)).running():
-        for _ in range(int(os.environ.get("FAULTS") or 40)):
-            time.sleep(rng.random())
-            break_one(cluster, load, rng.choice(["node", "machine", "log server", "pause"]), rng.randrange(3))
-
-    load.check()
-    print(f"{len(load.created)} starts and {load.completions.total()} completions acknowledged")
 
 
 def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):

@@ -41,8 +41,11 @@ class UnixConnection(http.client.HTTPConnection):
 class NodeProcess:
     """A node on a free port, with its data in a folder that outlives it."""
 
-    def __init__(self, folder, *options, program=("-m", "flowplane_engine"), wrapper=(), environment=None):
+    def __init__(
+        self, folder, *options, host="127.0.0.1", program=("-m", "flowplane_engine"), wrapper=(), environment=None
+    ):
         self.folder = folder
+        self._host = host
         # Paths of sockets must be short.
         self._temporary = tempfile.TemporaryDirectory(prefix="node")
         self.socket = Path(self._temporary.name) / "management.sock"
@@ -72,7 +75,7 @@ class NodeProcess:
 
     def launch(self, *program):
         """Start the process without waiting for it."""
-        address = f"127.0.0.1:{self.port}"
+        address = f"{self._host}:{self.port}"
         command = [sys.executable, *(program or self._program), "--data", str(self.folder), "--listen", address]
         command += ["--management", f"unix:{self.socket}", *self.options]
         with self._errors.open("ab") as errors:
@@ -84,8 +87,9 @@ class NodeProcess:
 
     def connect(self):
         options = {"initial_reconnect_backoff_ms": 50, "max_reconnect_backoff_ms": 100, "use_local_subchannel_pool": 1}
+        options["enable_http_proxy"] = 0
         return grpc.insecure_channel(
-            f"127.0.0.1:{self.port}", [(f"grpc.{key}", value) for key, value in options.items()]
+            f"{self._host}:{self.port}", [(f"grpc.{key}", value) for key, value in options.items()]
         )
 
     def fail_to_start(self):

@@ -1,0 +1,204 @@
+"""The faults. Each begins, lasts for a while, and ends; the nodes that it has killed are started again."""
+
+import os
+import shutil
+import subprocess
+import time
+from contextlib import ExitStack, suppress
+
+import psutil
+from tests.chaos.machines import NODES
+
+_BLOCK_BYTES = 4096
+_HOUR_SECONDS = 3600
+# Longer than a change of leader; and, for the network, than the log servers' election and their pings.
+_SHORT_SECONDS, _LONG_SECONDS = 3, 14
+
+
+class Faults:
+    """Breaks a cluster. `kills` counts the processes that were killed."""
+
+    def __init__(self, cluster, workload, random):
+        self.kills = 0
+        self._cluster = cluster
+        self._workload = workload
+        self._random = random
+        # Each fault, and how often it is chosen.
+        self.weights = {
+            self.kill_node: 20,
+            self.kill_log_server: 20,
+            self.kill_machine: 20,
+            self.kill_all_machines: 12,
+            self.pause_node: 2,
+            self.pause_log_server: 2,
+            self.cut_both_ways: 2,
+            self.cut_one_way: 2,
+            self.cut_one_link: 1,
+            self.delay_packets: 1,
+            self.slow_down_disk: 1,
+            self.fill_disk: 1,
+            self.damage_block: 2,
+            self.set_clock_ahead: 1,
+            self.set_clock_behind: 1,
+        }
+
+    def _last(self, seconds):
+        time.sleep(self._random.uniform(seconds / 4, seconds))
+
+    def _find_log_servers(self, node_id):
+        """Return the node's log server, or nothing while that is starting."""
+        with suppress(ValueError, psutil.Error):
+            return [self._cluster.nodes[node_id].log_server()]
+        return []
+
+    def _kill(self, node_ids, *, with_log_servers):
+        nodes = [self._cluster.nodes[node_id] for node_id in node_ids]
+        for node in nodes:
+            psutil.Process(node.process.pid).suspend()
+        servers = [server for node_id in node_ids for server in self._find_log_servers(node_id)]
+        for server in servers if with_log_servers else ():
+            server.kill()
+        for node in nodes:
+            node.kill()
+        self.kills += len(nodes) + (len(servers) if with_log_servers else 0)
+        # A log server whose node has died stops by itself, and holds the folder's lock until then.
+        psutil.wait_procs(servers, timeout=100)
+
+    def _restart(self, node_ids, *, with_log_servers):
+        self._kill(node_ids, with_log_servers=with_log_servers)
+        self._last(_SHORT_SECONDS)
+        for node_id in node_ids:
+            self._cluster.launch(node_id, "--require-data", "yes")
+
+    # Processes --------------------------------------------------------------------------------------------------------
+
+    def kill_node(self, node_id):
+        self._restart([node_id], with_log_servers=False)
+
+    def kill_log_server(self, node_id):
+        for server in self._find_log_servers(node_id):
+            server.kill()
+            self.kills += 1
+
+    def kill_machine(self, node_id):
+        self._restart([node_id], with_log_servers=True)
+
+    def kill_all_machines(self, _):
+        self._restart(NODES, with_log_servers=True)
+
+    def pause_node(self, node_id):
+        self._pause([psutil.Process(self._cluster.nodes[node_id].process.pid)])
+
+    def pause_log_server(self, node_id):
+        self._pause(self._find_log_servers(node_id))
+
+    def _pause(self, processes):
+        with ExitStack() as stack:
+            for process in processes:
+                process.suspend()
+                stack.callback(process.resume)
+            self._last(_LONG_SECONDS)
+
+    # The network ------------------------------------------------------------------------------------------------------
+
+    def cut_both_ways(self, node_id):
+        self._cut([pair for other in NODES for pair in ((node_id, other), (other, node_id))], needs_progress=True)
+
+    def cut_one_way(self, node_id):
+        step = self._random.choice((1, -1))
+        self._cut([(node_id, other)[::step] for other in NODES], needs_progress=True)
+
+    def cut_one_link(self, node_id):
+        other = (node_id + 1) % len(NODES)
+        self._cut([(node_id, other), (other, node_id)], needs_progress=False)
+
+    def _cut(self, directions, *, needs_progress):
+        with self._cluster.network.dropping(directions):
+            self._last(_LONG_SECONDS)
+            if needs_progress:
+                self._workload.wait_for_progress()
+
+    def delay_packets(self, _):
+        with self._cluster.network.delaying(0.1):
+            self._last(_LONG_SECONDS)
+            self._workload.wait_for_progress()
+
+    # Disks ------------------------------------------------------------------------------------------------------------
+
+    def slow_down_disk(self, node_id):
+        """Let each sync of the node's log server take half a second."""
+        self._cluster.wait_until_healthy()
+        calls = "fsync,fdatasync"
+        command = ["strace", "-f", "-qq", "-o", os.devnull, f"--trace={calls}", f"--inject={calls}:delay_exit=500ms"]
+        with subprocess.Popen([*command, "-p", str(self._cluster.nodes[node_id].log_server().pid)]) as tracer:
+            try:
+                self._last(_LONG_SECONDS)
+                self._workload.wait_for_progress()
+                assert tracer.poll() is None
+            finally:
+                tracer.terminate()
+
+    def fill_disk(self, node_id):
+        self._cluster.wait_until_healthy()
+        filler = self._cluster.disk(node_id) / "filler"
+        with filler.open("wb", buffering=0) as file:
+            # The log server goes on writing, so the free space is not known exactly.
+            for size in (2**24, 2**18, _BLOCK_BYTES):
+                with suppress(OSError):
+                    while True:
+                        os.posix_fallocate(file.fileno(), filler.stat().st_size, size)
+        self._last(_LONG_SECONDS)
+        self._workload.wait_for_progress()
+        filler.unlink()
+        self._cluster.wait_until_healthy()
+
+    def damage_block(self, node_id):
+        """Overwrite a block of a machine that is off, anywhere in its logs or snapshots."""
+        self._cluster.wait_until_healthy()
+        self._kill([node_id], with_log_servers=True)
+        folder = self._cluster.nodes[node_id].folder
+        files = sorted(it for it in folder.rglob("*") if it.is_file() and it.stat().st_size > _BLOCK_BYTES)
+        files = [it for it in files if not it.name.startswith("server.")]
+        (path,) = self._random.choices(files, [it.stat().st_size for it in files])
+        print(f"         in {path.relative_to(folder)}")
+        with path.open("r+b") as file:
+            file.seek(self._random.randrange(path.stat().st_size // _BLOCK_BYTES) * _BLOCK_BYTES)
+            file.write(self._random.randbytes(_BLOCK_BYTES))
+        self._cluster.launch(node_id, "--require-data", "yes")
+        self._mend(node_id)
+
+    def _mend(self, node_id):
+        """Wait for a node with damaged data. If it does not recover, give it an empty one, as the manual says."""
+        node, deadline = self._cluster.nodes[node_id], time.monotonic() + 60
+        time.sleep(_SHORT_SECONDS)
+        while node.process.poll() is None and time.monotonic() < deadline:
+            with suppress(OSError):
+                if node.status()["state"] == "serving":
+                    break
+            time.sleep(0.2)
+        else:
+            print(f"         node {node_id} gets an empty disk")
+            if node.process.poll() is None:
+                self._kill([node_id], with_log_servers=True)
+            shutil.rmtree(node.folder)
+            self._cluster.launch(node_id, "--require-data", "yes")
+        self._cluster.wait_until_healthy()
+
+    # Clocks -----------------------------------------------------------------------------------------------------------
+
+    def set_clock_ahead(self, node_id):
+        self._set_clock(node_id, _HOUR_SECONDS)
+
+    def set_clock_behind(self, node_id):
+        self._set_clock(node_id, -_HOUR_SECONDS)
+
+    def _set_clock(self, node_id, seconds):
+        """The clock jumps while the node leads, and is still wrong when it starts and takes over again."""
+        self._cluster.wait_until_healthy()
+        self._workload.wait_for_progress()
+        self._cluster.set_clock(node_id, seconds)
+        self._last(_SHORT_SECONDS)
+        self.kill_node(node_id)
+        self._cluster.wait_until_healthy()
+        self._workload.wait_for_progress()
+        self._cluster.set_clock(node_id, 0)

@@ -1,0 +1,29 @@
+"""The promises of docs/engine.md hold under faults. A failed run leaves its history and logs in its folder."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+from tests.node.process import ROOT
+
+# They need no root, and everything in them ends with the run. The shell collects the processes that lose their parents.
+NAMESPACES = ["unshare", "--user", "--map-root-user", "--net", "--mount-proc", "--pid", "--fork", "--kill-child"]
+SHELL = ["sh", "-c", 'PATH="$PATH:/usr/sbin"; "$@"; exit $?', "sh"]
+
+
+def run(folder, *arguments):
+    command = [*NAMESPACES, *SHELL, sys.executable, "-u", "-m", "tests.chaos.run", folder, *arguments]
+    assert subprocess.run(command, cwd=ROOT, check=False).returncode == 0, f"See the output, and {folder}."
+
+
+@pytest.mark.timeout(1200)
+def test_one_fault_of_most_kinds(tmp_path):
+    kills = ["kill_node", "kill_log_server", "kill_machine", "kill_all_machines"]
+    run(tmp_path, *kills, "pause_node", "cut_one_way", "delay_packets", "fill_disk", "set_clock_ahead")
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(4 * 3600)
+def test_random_faults_until_a_thousand_kills(tmp_path):
+    run(tmp_path, "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "1000")

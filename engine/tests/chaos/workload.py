@@ -1,0 +1,185 @@
+"""Clients that start orders, pay them and send them notes through any node, and record every attempt."""
+
+import json
+import random
+import threading
+import time
+from collections import deque
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from itertools import count
+
+import grpc
+from pyzeebe.proto import gateway_pb2 as pb
+from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
+from tests.bpmn.build import catch, end, event_subprocess, message, process, service_task, start, timer
+from tests.chaos.history import LOCK_SECONDS, FinalOrder, History, Operation, Outcome
+
+# An order keeps the name of each completion and message that takes effect, and stays at its last task.
+ORDER = process(
+    start(),
+    service_task("pay", outputs={"payments": "=append(payments, payment)"}),
+    catch("pause", timer("PT0.2S")),
+    service_task("ship"),
+    end(),
+    [
+        event_subprocess(
+            "noting",
+            start("noted", message("note", "=order"), interrupting=False, outputs={"notes": "=append(notes, note)"}),
+            end("kept"),
+        )
+    ],
+)
+# Enough for snapshots and truncations of the log among the faults.
+_PADDING = "x" * 4000
+_DAY_MS = 24 * 3_600_000
+_CALL_SECONDS = 6
+_PAUSE_SECONDS = 0.1
+_OUTCOMES = {
+    grpc.StatusCode.RESOURCE_EXHAUSTED: Outcome.REFUSED,
+    grpc.StatusCode.NOT_FOUND: Outcome.DONE_BEFORE,
+    grpc.StatusCode.ALREADY_EXISTS: Outcome.DONE_BEFORE,
+    grpc.StatusCode.UNAVAILABLE: Outcome.UNKNOWN,
+    grpc.StatusCode.DEADLINE_EXCEEDED: Outcome.UNKNOWN,
+}
+
+
+class Workload:
+    """Any other status than those above ends the run."""
+
+    def __init__(self, cluster, seed):
+        self.history = History()
+        self._cluster = cluster
+        self._random = random.Random(seed)
+        # These outlast the nodes, as a client's channels do.
+        self._channels = [node.connect() for node in cluster.nodes.values()]
+        self._numbers = count()
+        self._recent_orders = deque(maxlen=10)
+        self._clients = []
+        self._began = time.monotonic()
+        cluster.deploy(ORDER)
+
+    @property
+    def now(self):
+        return time.monotonic() - self._began
+
+    @contextmanager
+    def running(self):
+        is_over = threading.Event()
+
+        def repeat(work):
+            while not is_over.wait(_PAUSE_SECONDS):
+                work()
+
+        works = [self._start, self._pay, self._pay, self._note] * 2
+        with ThreadPoolExecutor(len(works)) as pool:
+            self._clients = [pool.submit(repeat, work) for work in works]
+            try:
+                yield
+            finally:
+                is_over.set()
+        self._check_clients()
+
+    def wait_for_progress(self):
+        """Wait until clients have started and paid further orders."""
+        before = {kind: self.history.count(kind) for kind in ("start", "complete")}
+        self._cluster.wait_until(
+            lambda: self._check_clients() or all(self.history.count(kind) > done + 2 for kind, done in before.items())
+        )
+
+    def _check_clients(self):
+        for client in self._clients:
+            if client.done():
+                client.result()
+
+    # Clients ----------------------------------------------------------------------------------------------------------
+
+    def _call(self, method, request):
+        """Call any node once, and return when that began and ended, the outcome and the response."""
+        stub, began = getattr(GatewayStub(self._random.choice(self._channels)), method), self.now
+        try:
+            response = stub(request, timeout=_CALL_SECONDS)
+            response = list(response) if method == "ActivateJobs" else response
+        except grpc.RpcError as error:
+            if error.code() not in _OUTCOMES:
+                raise
+            return (began, self.now, _OUTCOMES[error.code()]), None
+        return (began, self.now, Outcome.DONE), response
+
+    def _record(self, kind, order, name, result, key=0):
+        self.history.operations.append(Operation(kind, order, name, *result, key))
+        return result[-1]
+
+    def _start(self):
+        order = f"order-{next(self._numbers)}"
+        variables = json.dumps({"order": order, "payments": [], "notes": [], "padding": _PADDING})
+        request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=variables)
+        result, response = self._call("CreateProcessInstance", request)
+        outcome = self._record("start", order, order, result, response.processInstanceKey if response else 0)
+        assert outcome is not Outcome.DONE_BEFORE, "The deployment is lost."
+        if outcome is Outcome.DONE:
+            self._recent_orders.append(order)
+
+    def _pay(self, *, may_abandon=True):
+        poll = pb.ActivateJobsRequest(
+            type="pay",
+            worker="payer",
+            timeout=int(LOCK_SECONDS * 1000),
+            maxJobsToActivate=5,
+            requestTimeout=300,
+            fetchVariable=["order"],
+        )
+        result, responses = self._call("ActivateJobs", poll)
+        jobs = [(job.key, json.loads(job.variables)["order"]) for response in responses or () for job in response.jobs]
+        for key, order in jobs:
+            self._record("activate", order, "", result, key)
+        for key, order in jobs:
+            # Locks that are left to expire show whether a job comes back too early.
+            if not may_abandon or self._random.random() > 0.3:
+                name = f"payment-{next(self._numbers)}"
+                completion = pb.CompleteJobRequest(jobKey=key, variables=json.dumps({"payment": name}))
+                self._record("complete", order, name, self._call("CompleteJob", completion)[0], key)
+
+    def _note(self):
+        if not self._recent_orders:
+            return
+        order, name = self._random.choice(list(self._recent_orders)), f"note-{next(self._numbers)}"
+        request = pb.PublishMessageRequest(
+            name="note", correlationKey=order, messageId=name, timeToLive=_DAY_MS, variables=json.dumps({"note": name})
+        )
+        # A retry must be recognized, even if the first attempt was acknowledged.
+        for _ in range(self._random.choice((1, 1, 2, 3))):
+            self._record("publish", order, name, self._call("PublishMessage", request)[0])
+
+    # The end ----------------------------------------------------------------------------------------------------------
+
+    def finish(self):
+        """Pay the remaining orders, and return all of them. An order that stays behind for a minute is missing."""
+        orders, deadline = {}, time.monotonic() + 60
+        while len(orders) < self._cluster.count_instances() and time.monotonic() < deadline:
+            known = len(orders), self.history.count("complete")
+            self._pay(may_abandon=False)
+            orders |= self._read_orders()
+            if known != (len(orders), self.history.count("complete")):
+                deadline = time.monotonic() + 60
+        # Messages between partitions may have been on their way.
+        self._cluster.wait_until_idle()
+        final = {}
+        while final.keys() < orders.keys():
+            final |= self._read_orders()
+        for channel in self._channels:
+            channel.close()
+        return list(final.values())
+
+    def _read_orders(self):
+        """Return the orders at their last task. Their locks expire soon, so that they can be read again."""
+        poll = pb.ActivateJobsRequest(
+            type="ship",
+            worker="reader",
+            timeout=10_000,
+            maxJobsToActivate=5000,
+            requestTimeout=200,
+            fetchVariable=["order", "payments", "notes"],
+        )
+        jobs = [job for response in self._cluster.call("ActivateJobs", poll) for job in response.jobs]
+        return {job.key: FinalOrder(job.processInstanceKey, **json.loads(job.variables)) for job in jobs}
