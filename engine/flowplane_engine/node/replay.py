@@ -8,7 +8,8 @@ from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.records import RecordReader
+from flowplane_engine.node.layout import FORMAT
+from flowplane_engine.node.records import RecordReader, UnknownRecord
 
 if TYPE_CHECKING:
     from flowplane_engine.log.stream import Log
@@ -67,9 +68,12 @@ class Replay:
             self.apply_batch(batch)
 
     def apply_batch(self, batch: StoredBatch) -> None:
-        """Apply the batch that ends at `position`. Raises `RecordNotApplied`."""
+        """Apply the batch that ends at `position`. Raises `RecordNotApplied` or `UnknownRecord`."""
         try:
             self.engine.apply_all(batch.events)
         except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
             raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
+        if self.engine.state.format > FORMAT:
+            # A node that was down during an upgrade might know all events so far, and still misread a model.
+            raise UnknownRecord(f"record {self.position} has the data format {self.engine.state.format}")
         self.engine.state.now = batch.time

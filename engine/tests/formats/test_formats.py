@@ -140,6 +140,9 @@ def test_a_new_format_waits_for_the_last_node_and_then_keeps_the_previous_releas
         cluster.nodes[3].stop()
         cluster.wait_until_healthy()
         cluster.deploy(model)
+        if model is ASKING:
+            # Release 1.2.0 stops only at an event that it does not know.
+            cluster.create(process_id="asking")
         cluster.wait_until_equal()
         cluster.nodes[2].stop()
 

@@ -8,6 +8,8 @@ import sys
 
 import grpc
 import pytest
+from flowplane_engine.node.layout import FORMAT
+from tests.dmn.build import DISCOUNT
 from tests.node.process import ROOT, run_command
 
 DAMAGED, NEWER = 6, 5
@@ -231,8 +233,23 @@ def test_a_folder_of_a_later_release_is_refused_untouched(node):
     code, line = node.fail_to_start()
 
     assert code == run_command("--data", node.folder, "--salvage").returncode == NEWER
-    assert "it has format 99, and this release reads up to 3" in line
+    assert f"it has format 99, and this release reads up to {FORMAT}" in line
     assert {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()} == before
+
+
+def test_a_log_that_raises_the_format_too_far_is_refused_though_its_events_are_known(node):
+    node.deploy(DISCOUNT)
+    crash(node)
+    # As on a node that was down meanwhile.
+    (node.folder / "format").write_text("1\n")
+
+    node.launch(
+        "-c",
+        "import flowplane_engine.node.replay as it; it.FORMAT = 2; import flowplane_engine.__main__ as m; m.main()",
+    )
+
+    assert node.wait() == NEWER
+    assert "has the data format 3" in node.errors
 
 
 def test_a_snapshot_of_a_later_release_is_not_treated_as_damaged(node):
