@@ -139,10 +139,10 @@ testbed-down: setup-development ## Stop the testbed and delete its state
 testbed-status: setup-development ## Show the testbed's running components, their addresses and memory use
 	@exec $(TESTBED) status
 
-chaos-engine: setup-development ## Kill nodes and log servers at random under load, alone and in a cluster (SEED=1)
+chaos-engine: setup-development ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
-chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; under an hour)
+chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
 	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes
 
 chaos-kills: setup-development
