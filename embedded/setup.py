@@ -44,7 +44,8 @@ CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the consol
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
 FAULT_TOOLS = (
     Tool("ip", ("iproute2",), "makes a network for the engine's fault tests"),
-    Tool("nft", ("nftables",), "partitions that network"),
+    # Only root has that folder on the PATH.
+    Tool("/usr/sbin/nft", ("nftables",), "partitions that network"),
     Tool("strace", ("strace",), "slows a disk down in those tests"),
 )
 DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS)
