@@ -168,7 +168,13 @@ class LogClient:
             return False
 
         request = {"seq": position, "batch": limit, "max_bytes": max_bytes}
-        await self._send_request(f"$JS.API.DIRECT.GET.{stream}", request, None, receive, REQUEST_TIMEOUT_SECONDS)
+        try:
+            await self._send_request(f"$JS.API.DIRECT.GET.{stream}", request, None, receive, REQUEST_TIMEOUT_SECONDS)
+        except RequestFailed:
+            if not records:
+                raise
+            # Asking a slow server for the same records again would never get further.
+            return records
         # 204: these are all that fit; 404: there is nothing from that position on.
         if status not in {"204", "404"}:
             raise RequestFailed(f"cannot read, status {status}")

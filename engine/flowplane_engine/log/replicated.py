@@ -24,6 +24,8 @@ _PREVIOUS_CHECKSUM: Final = struct.Struct("<I")
 # Any replica may answer a read, including one that lags.
 _READ_ATTEMPTS: Final = 20
 _READ_PAUSE_SECONDS: Final = 0.05
+# A server answers no ping while it reads. After long reads on a busy machine, nodes would reconnect and ask again.
+_READ_BYTES: Final = 256 * 1024
 _MAX_LAG_RECORDS: Final = 10_000
 _MAX_SILENCE_NANOSECONDS: Final = 10 * 10**9
 
@@ -50,6 +52,7 @@ class ReplicatedLog(Log):
         self.may_append = asyncio.Event()
         self._last_record = last_record
         self._replicas = replicas
+        self._read_bytes = _READ_BYTES
 
     @property
     def known_position(self) -> int:

@@ -65,6 +65,7 @@ class Log:
         self.last_checksum = 0
         self.size = 0
         self._connection = connection
+        self._read_bytes = READ_BYTES
         self._name = stream_name(partition)
 
     async def read(self, after: int, through: int) -> AsyncIterator[bytes]:
@@ -179,7 +180,7 @@ class Log:
 
     async def _read_messages(self, position: int, limit: int = READ_RECORDS) -> list[bytes]:
         try:
-            return await (await self._connection.connect()).read(self._name, position, limit, READ_BYTES)
+            return await (await self._connection.connect()).read(self._name, position, limit, self._read_bytes)
         except RequestFailed as error:
             await self._connection.reset()
             raise LogUnavailable(f"the log cannot be read: {error}") from error
