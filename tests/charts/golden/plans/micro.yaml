@@ -243,7 +243,7 @@ spec:
       annotations:
         flowplane.dev/data-epoch: '0'
         flowplane.dev/digest: placeholder-digest
-        flowplane.dev/release: 1.2.0
+        flowplane.dev/release: 1.3.0
         flowplane.dev/restore-from: ''
     spec:
       serviceAccountName: engine
@@ -261,7 +261,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: engine
-        image: registry.example/engine:1.2.0
+        image: registry.example/engine:1.3.0
         imagePullPolicy: IfNotPresent
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE
