@@ -115,7 +115,7 @@ def region_state_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
         return former
     kept = {field.name: getattr(cluster, field.name) for field in fields(cluster) if field.name not in _HISTORY}
     nodes = {node_id: (node.running, node.release, node.previous) for node_id, node in cluster.nodes.items()}
-    return {**kept, **former, "nodes": nodes, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
+    return {**kept, **former, "nodes": nodes, "address": bool(cluster.address), "restored": len(cluster.restored)}
 
 
 _HISTORY = ("starts", "last_exit", "backups", "manifest")
