@@ -2,11 +2,12 @@
 
 import pytest
 
+from provisioning import reconciler
 from provisioning.models import Channel, Release
 from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.api.conftest import CLUSTERS
 from tests.provisioning.conftest import cluster_request
-from tests.provisioning.helpers import create_healthy, reconcile_repeatedly
+from tests.provisioning.helpers import create_healthy, make_due
 
 pytestmark = pytest.mark.django_db
 WITHOUT_REST = "1.2.0"
@@ -34,7 +35,9 @@ def test_the_rest_endpoint_follows_an_upgrade_and_its_rollback(client, alice, re
 
     region.crashing_release = CURRENT_RELEASE if is_rolled_back else ""
     client.post(f"{url}/upgrade", {"release": CURRENT_RELEASE}, format="json")
-    reconcile_repeatedly(cluster, 30)
+    for _ in range(40):
+        make_due(cluster)
+        reconciler.reconcile_once(cluster.pk)
 
     after = client.get(url).json()
     assert after["release"] == (WITHOUT_REST if is_rolled_back else CURRENT_RELEASE)
