@@ -104,7 +104,7 @@ class EventCatcher:
 
     # Triggering events ------------------------------------------------------------------------------------------------
 
-    def trigger(self, owner: ElementInstance, element: Element, variables: bytes, *, correlation_key: str = "") -> None:
+    def trigger(self, owner: ElementInstance, element: Element, variables: bytes) -> None:
         """Handle the event of `element` occurring while `owner` is active.
 
         A start event is finished by its scope, once that has begun without an incident.
@@ -114,7 +114,7 @@ class EventCatcher:
             tokens.complete(owner, variables)
         elif owner.key == element.process.key:
             # The owner represents the definition: this is a start event.
-            self.start_instance(element, variables, correlation_key)
+            self.start_instance(element, variables)
         elif element.behavior is Behavior.SCOPE:
             tokens.take_results(self._enter_event_subprocess(owner, element), variables)
         else:

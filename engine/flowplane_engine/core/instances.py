@@ -130,6 +130,14 @@ class ElementInstance:
         return instance
 
     @property
+    def root(self) -> ElementInstance:
+        """The top-level process instance around this, beyond all call activities."""
+        instance = self
+        while instance.parent is not None:
+            instance = instance.parent
+        return instance
+
+    @property
     def children(self) -> list[ElementInstance]:
         """The active direct children, in the order in which they were added."""
         children = []

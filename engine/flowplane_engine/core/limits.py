@@ -62,8 +62,7 @@ class InstanceSizes:
             return ""
         if abs(total - self._total) + len(self._sizes) > MAX_ACTIVE_ELEMENTS // 10:
             self._total, self._sizes = total, {}
-        while instance.parent is not None:
-            instance = instance.parent
+        instance = instance.root
         if instance.key not in self._sizes:
             self._sizes[instance.key] = sum(1 for _ in instance.walk())
         if self._sizes[instance.key] <= MAX_ACTIVE_ELEMENTS:

@@ -153,9 +153,7 @@ class MessageBroker:
         if process.id in message.received_by or is_locked:
             return []
         self._mark_received(message, process.id)
-        definition, instance_key = self._state.instances[process.key], self._state.next_key()
-        self._catcher.trigger(definition, start, message.variables, correlation_key=message.correlation_key)
-        return [instance_key]
+        return [self._catcher.start_instance(start, message.variables, message.correlation_key).key]
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 

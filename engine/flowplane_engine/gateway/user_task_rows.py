@@ -24,7 +24,7 @@ from flowplane_engine.gateway.filters import (
 from flowplane_engine.gateway.search import Columns
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.instances import ElementInstance, Job
+    from flowplane_engine.core.instances import Job
     from flowplane_engine.core.requests import AddForm
     from flowplane_engine.core.resources import Resources
     from flowplane_engine.gateway.filters import Row
@@ -89,12 +89,6 @@ def _attribute(name: str) -> Callable[[UserTaskRow], Any]:
     return lambda row: read_attribute(row.headers, name)
 
 
-def _find_root(instance: ElementInstance) -> ElementInstance:
-    while instance.parent is not None:
-        instance = instance.parent
-    return instance
-
-
 def _as_texts(document: bytes) -> dict[str, str]:
     texts = {}
     for name, value in split(document).items():
@@ -124,7 +118,7 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "processDefinitionVersion": lambda row: row.job.process.version,
     "processDefinitionKey": lambda row: str(row.job.process.key),
     "processInstanceKey": lambda row: str(row.job.process_instance.key),
-    "rootProcessInstanceKey": lambda row: str(_find_root(row.job.owner).key),
+    "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
     "tenantId": lambda _: DEFAULT_TENANT,
     "businessId": lambda _: None,
     "tags": lambda _: (),
@@ -141,7 +135,7 @@ def list_variables(task: Job) -> list[Row]:
         "isTruncated": False,
         "tenantId": DEFAULT_TENANT,
         "processInstanceKey": str(task.process_instance.key),
-        "rootProcessInstanceKey": str(_find_root(task.owner).key),
+        "rootProcessInstanceKey": str(task.owner.root.key),
     }
     rows: dict[str, Row] = {}
     for scope in scopes_of(task.owner):
