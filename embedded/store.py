@@ -23,7 +23,8 @@ REGION = "local"
 BUCKET = "flowplane-backups"
 ACCESS_KEY = "flowplane"
 # The key is passed in the environment, because a process list would show an argument.
-SERVE = 'RCLONE_AUTH_KEY="$(cat "$1")" exec "$2" serve s3 --config /dev/null --addr "$3" "$4"'
+# By default, files that an operator puts back into the folder would stay missing for up to five minutes.
+SERVE = 'RCLONE_AUTH_KEY="$(cat "$1")" exec "$2" serve s3 --config /dev/null --dir-cache-time 100ms --addr "$3" "$4"'
 # A killed server leaves partial uploads. They are not objects, but their folders would still appear in listings.
 CLEAN_UP = 'find "$4" -mindepth 2 \\( -name ".rclone_temp_put_*" -type f -o -type d -empty \\) -delete'
 

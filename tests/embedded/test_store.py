@@ -9,6 +9,7 @@ from minio import Minio
 from minio.error import MinioException
 
 from embedded import store
+from embedded.http_client import wait_for
 from embedded.keyring import secret_file
 from embedded.processes import OsProcess, processes_inside
 
@@ -41,6 +42,21 @@ def test_partial_upload_of_a_killed_server_is_not_listed(bench: Testbench) -> No
     found = {entry.object_name for entry in client(bench).list_objects(store.BUCKET)}
     assert "whole/" in found
     assert "torn/" not in found
+
+
+def test_a_folder_that_an_operator_puts_back_is_served(bench: Testbench) -> None:
+    folder = bench.home.store / "data" / store.BUCKET / "returned"
+    bench.start_store()
+    client(bench).put_object(store.BUCKET, "returned/a", io.BytesIO(b"kept"), 4)
+    store.stop_strays(bench.home)
+    away = folder.rename(bench.home.store / "away")
+    bench.start_store()
+    assert not list(client(bench).list_objects(store.BUCKET, "returned/"))
+
+    away.rename(folder)
+
+    wait_for(lambda: next(client(bench).list_objects(store.BUCKET, "returned/"), None), seconds=30, what="The folder")
+    assert client(bench).get_object(store.BUCKET, "returned/a").data == b"kept"
 
 
 def test_store_refuses_a_wrong_key_and_hides_its_own(bench: Testbench) -> None:
