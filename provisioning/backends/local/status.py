@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import suppress
+from dataclasses import asdict, fields, replace
 
 from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.backends.local.client import node_of
@@ -18,7 +19,7 @@ FRESH_SECONDS = 5.0
 
 def save_report(node: NodeFolder, process: ProcessId, report: NodeReport) -> None:
     """Save the status that a process has just reported."""
-    content = {"status": report.status, "healthy_partitions": report.healthy_partitions, "at": time.monotonic()}
+    content = {**asdict(report), "at": time.monotonic()}
     # The cluster may be deleted, or its disk full. Observers then query the node themselves.
     try:
         write_json(node.status, {**process.to_record(), **content})
@@ -33,6 +34,6 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
         saved = read_json(node.status)
         age_seconds = time.monotonic() - saved["at"]
         if ProcessId.from_record(saved) == process and age_seconds < FRESH_SECONDS:
-            report = NodeReport(NodeStatus(saved["status"]), healthy_partitions=int(saved["healthy_partitions"]))
-            return report, age_seconds
+            report = NodeReport(**{field.name: saved[field.name] for field in fields(NodeReport)})
+            return replace(report, status=NodeStatus(report.status)), age_seconds
     return node_of(node).report(), 0.0

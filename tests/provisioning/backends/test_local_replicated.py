@@ -72,9 +72,10 @@ def report(harness, monkeypatch):
     """Return a function that saves a node's status, as the watch process does."""
     monkeypatch.setattr(status, "FRESH_SECONDS", 600)
 
-    def save(cluster, node_id, state=NodeStatus.SERVING, partitions=3):
+    def save(cluster, node_id, state=NodeStatus.SERVING, partitions=3, archive_failure=""):
         process = harness.record(cluster, node_id).process
-        status.save_report(harness.node(cluster, node_id), process, NodeReport(state, healthy_partitions=partitions))
+        reported = NodeReport(state, healthy_partitions=partitions, archive_failure=archive_failure)
+        status.save_report(harness.node(cluster, node_id), process, reported)
 
     return save
 
@@ -356,6 +357,12 @@ def test_partitions_count_only_through_a_node_that_takes_clients(harness, report
     report(cluster, 0, state)
 
     assert harness.backend.observe(cluster).available is is_available
+
+
+def test_a_failing_archive_is_observed_through_the_saved_status(harness, running, report):
+    report(running, 1, archive_failure="The store is down.")
+
+    assert harness.backend.observe(running).archive_failure == "The store is down."
 
 
 def test_the_watch_reports_the_exit_of_any_node(harness, running):
