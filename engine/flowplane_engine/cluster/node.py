@@ -92,6 +92,11 @@ class ClusterNode(Node):
         return has_caught_up and self._is_settled and (self._server is None or self._server.is_current)
 
     @property
+    def is_cut_off(self) -> bool:
+        """See `Node`."""
+        return all(replica.watch.is_unavailable for replica in self.replicas.values())
+
+    @property
     def problem(self) -> str:
         """See `Node`."""
         if any(replica.kept.position is not None for replica in self.replicas.values()):

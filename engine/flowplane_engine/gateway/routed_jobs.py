@@ -69,7 +69,7 @@ class RoutedJobCalls:
                     while jobs:
                         yield jobs[0]
                         del jobs[0]
-        raise Unavailable("The node is stopping. Open the stream again.")
+        raise Unavailable("The node is stopping, or cannot reach its cluster. Open the stream again.")
 
     async def _take_reserved(
         self, reservation: Reservation, request: gateway.ActivateJobsRequest, limit: int

@@ -80,6 +80,11 @@ class Node(ABC):
     def is_ready(self) -> bool:
         """Whether this node has caught up with every partition, and can answer clients."""
 
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this node reaches none of the logs, while other nodes might."""
+        return False
+
     @abstractmethod
     def find_leader(self, partition: int) -> int | None:
         """Return the id of the node that accepts a partition's commands, as far as this node knows."""

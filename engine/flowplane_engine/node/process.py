@@ -33,6 +33,7 @@ logger = logging.getLogger(__name__)
 
 _GRACE_SECONDS: Final = 2.0
 _READY_POLL_SECONDS: Final = 0.05
+_CUT_OFF_CHECK_SECONDS: Final = 3.0
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -56,6 +57,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     running = asyncio.create_task(node.run())
     stopped = _watch_for_end(running)
     archiver.start()
+    releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     try:
         # Connections to a shared port must go to the nodes that can answer them.
         while settings.shares_port and not server.port and not stopped.is_set():
@@ -64,6 +66,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
             await asyncio.sleep(_READY_POLL_SECONDS)
         await stopped.wait()
     finally:
+        releasing.cancel()
         node.end_job_waits()
         await server.stop(_GRACE_SECONDS)
         backups.cancel()
@@ -99,6 +102,15 @@ async def _listen(server: RpcServer, node: Node, settings: Settings, certificate
         "on" if settings.tls_key else "off",
         "on" if settings.token_keys else "off",
     )
+
+
+async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
+    """Make clients reconnect. They retry on the connection that they have, and a load balancer moves only new ones."""
+    while node.layout.is_cluster:
+        await asyncio.sleep(_CUT_OFF_CHECK_SECONDS)
+        if node.is_cut_off:
+            server.drain_connections()
+            node.ready_jobs.end_current_waits()
 
 
 def _watch_for_end(running: asyncio.Task[None]) -> asyncio.Event:

@@ -46,7 +46,7 @@ class ReadyJobs:
         return sum(map(len, self._waiting.values()))
 
     async def reserve(self, job_type: str, limit: int, deadline: float | None) -> Reservation | None:
-        """Wait for jobs, and `release` them afterwards. Return None at the loop's deadline, or if the node stops."""
+        """Wait for jobs, and `release` them afterwards. Return None at the loop's deadline, or if the wait is ended."""
         loop = asyncio.get_running_loop()
         if self._has_ended or (deadline is not None and loop.time() >= deadline):
             return None
@@ -88,6 +88,10 @@ class ReadyJobs:
     def end_waits(self) -> None:
         """End all waits, now and from now on."""
         self._has_ended = True
+        self.end_current_waits()
+
+    def end_current_waits(self) -> None:
+        """End the waits, but allow new ones."""
         for waiting in self._waiting.values():
             for future in waiting:
                 _end_wait(future)

@@ -132,6 +132,8 @@ class Connection(asyncio.Protocol):
         if not self._has_settings:
             self._close()
             return
+        if self._is_draining:
+            return
         self._is_draining = True
         # Calls may still be in flight, so send the last stream id only after the client has seen the GOAWAY.
         self._sender.write(
@@ -208,7 +210,7 @@ class Connection(asyncio.Protocol):
                 self.abort()
             elif silent_seconds >= self._limits.keepalive_seconds:
                 self._sender.write(_KEEPALIVE_PING)
-        elif now - self._called_at >= self._limits.idle_seconds and not self._is_draining:
+        elif now - self._called_at >= self._limits.idle_seconds:
             self.shut_down()
 
     # Frames

@@ -82,13 +82,17 @@ class RpcServer:
         await asyncio.sleep(0)
         for opening in list(self._openings):
             opening.cancel()
-        for connection in list(self._connections):
-            connection.shut_down()
+        self.drain_connections()
         if not await self._wait_until_empty(grace_seconds):
             for connection in list(self._connections):
                 connection.close_now()
             if not await self._wait_until_empty(_CLOSE_TIMEOUT_SECONDS):
                 LOG.warning("Stopped with %d connections whose handlers still run.", len(self._connections))
+
+    def drain_connections(self) -> None:
+        """Have the connected clients use new connections for their next calls. Calls in progress continue."""
+        for connection in list(self._connections):
+            connection.shut_down()
 
     async def _wait_until_empty(self, seconds: float) -> bool:
         try:

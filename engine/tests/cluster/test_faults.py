@@ -116,9 +116,12 @@ def test_a_leader_that_has_missed_its_successor_altogether_does_not_hold_up_time
 def test_a_minority_says_so_and_acknowledges_nothing(cluster):
     cluster.deploy()
     keys = [cluster.create() for _ in range(3)]
+    survivor, states = cluster.nodes[0], []
+    request = pb.StreamActivatedJobsRequest(type="none", worker="test", timeout=3000)
+    stream = survivor.gateway.StreamActivatedJobs(request, timeout=200)
+    survivor.channel.subscribe(states.append)
     for node_id in (1, 2):
         cluster.kill_machine(node_id)
-    survivor = cluster.nodes[0]
 
     with pytest.raises(grpc.RpcError) as refused:
         survivor.create()
@@ -128,6 +131,10 @@ def test_a_minority_says_so_and_acknowledges_nothing(cluster):
         lambda: survivor.status().items() >= {"reason": "log_unavailable", "healthy_partitions": 0}.items()
     )
     assert survivor.request("/readyz")[0] == 503
+    # Behind a load balancer, its clients would otherwise never try another node.
+    assert stream.code() is grpc.StatusCode.UNAVAILABLE
+    cluster.wait_until(lambda: grpc.ChannelConnectivity.IDLE in states[1:])
+    survivor.channel.unsubscribe(states.append)
     cluster.start(1)
     assert cluster.wait_for_jobs("pay", keys)
 
