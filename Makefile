@@ -27,7 +27,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
-	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines static-stability format lock
+	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -113,19 +113,23 @@ test-kubernetes-changed: setup-development
 test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
-		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
+		--ignore tests/provisioning/backends/test_kubernetes_kills.py \
+		--ignore tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
 
-chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the testbed (root; 25 minutes)
+chaos-k8s: chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories ## Test region faults, worker crashes and the engine's faults, on the testbed (root; 40 minutes)
 
 # These tests kill and freeze Kubernetes components, so they always start their own testbed.
-chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
+chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories: export FLOWPLANE_TEST_KUBECONFIG =
 
-chaos-k8s-simulated: setup-development ## Run the first half of chaos-k8s: faults, with simulated pods
+chaos-k8s-simulated: setup-development ## Run the first part of chaos-k8s: faults, with simulated pods
 	$(TESTBED) around --tier simulated -- $(PYTEST) \
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s-engines: setup-development ## Run the second half of chaos-k8s: killed workers, with real engines
+chaos-k8s-engines: setup-development ## Run the second part of chaos-k8s: killed workers, with real engines
 	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
+
+chaos-k8s-histories: setup-development ## Run the third part of chaos-k8s: the engine's faults, in pods (SEED=1, KILLS=50)
+	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py
 
 testbed-build: setup-development
 	$(TESTBED) build

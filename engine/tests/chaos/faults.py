@@ -7,7 +7,7 @@ import time
 from contextlib import ExitStack, suppress
 
 import psutil
-from tests.chaos.machines import NODES
+from tests.chaos.machines import NODES, find_log_servers
 
 _BLOCK_BYTES = 4096
 _HOUR_SECONDS = 3600
@@ -45,30 +45,13 @@ class Faults:
     def _last(self, seconds):
         time.sleep(self._random.uniform(seconds / 4, seconds))
 
-    def _find_log_servers(self, node_id):
-        """Return the node's log server, or nothing while that is starting."""
-        with suppress(ValueError, psutil.Error):
-            return [self._cluster.nodes[node_id].log_server()]
-        return []
-
     def _kill(self, node_ids, *, with_log_servers):
-        nodes = [self._cluster.nodes[node_id] for node_id in node_ids]
-        for node in nodes:
-            psutil.Process(node.process.pid).suspend()
-        servers = [server for node_id in node_ids for server in self._find_log_servers(node_id)]
-        for server in servers if with_log_servers else ():
-            server.kill()
-        for node in nodes:
-            node.kill()
-        self.kills += len(nodes) + (len(servers) if with_log_servers else 0)
-        # A log server whose node has died stops by itself, and holds the folder's lock until then.
-        psutil.wait_procs(servers, timeout=100)
+        self.kills += self._cluster.switch_off(node_ids, with_log_servers=with_log_servers)
 
     def _restart(self, node_ids, *, with_log_servers):
         self._kill(node_ids, with_log_servers=with_log_servers)
         self._last(_SHORT_SECONDS)
-        for node_id in node_ids:
-            self._cluster.launch(node_id, "--require-data", "yes")
+        self._cluster.switch_on(node_ids)
 
     # Processes --------------------------------------------------------------------------------------------------------
 
@@ -76,7 +59,7 @@ class Faults:
         self._restart([node_id], with_log_servers=False)
 
     def kill_log_server(self, node_id):
-        for server in self._find_log_servers(node_id):
+        for server in find_log_servers(self._cluster.nodes[node_id]):
             server.kill()
             self.kills += 1
 
@@ -90,7 +73,7 @@ class Faults:
         self._pause([psutil.Process(self._cluster.nodes[node_id].process.pid)])
 
     def pause_log_server(self, node_id):
-        self._pause(self._find_log_servers(node_id))
+        self._pause(find_log_servers(self._cluster.nodes[node_id]))
 
     def _pause(self, processes):
         with ExitStack() as stack:
@@ -113,13 +96,13 @@ class Faults:
         self._cut([(node_id, other), (other, node_id)], needs_progress=False)
 
     def _cut(self, directions, *, needs_progress):
-        with self._cluster.network.dropping(directions):
+        with self._cluster.router.dropping(directions):
             self._last(_LONG_SECONDS)
             if needs_progress:
                 self._workload.wait_for_progress()
 
     def delay_packets(self, _):
-        with self._cluster.network.delaying(0.1):
+        with self._cluster.router.delaying(0.1):
             self._last(_LONG_SECONDS)
             self._workload.wait_for_progress()
 
@@ -164,7 +147,7 @@ class Faults:
         with path.open("r+b") as file:
             file.seek(self._random.randrange(path.stat().st_size // _BLOCK_BYTES) * _BLOCK_BYTES)
             file.write(self._random.randbytes(_BLOCK_BYTES))
-        self._cluster.launch(node_id, "--require-data", "yes")
+        self._cluster.switch_on([node_id])
         self._mend(node_id)
 
     def _mend(self, node_id):
@@ -181,7 +164,7 @@ class Faults:
             if node.process.poll() is None:
                 self._kill([node_id], with_log_servers=True)
             shutil.rmtree(node.folder)
-            self._cluster.launch(node_id, "--require-data", "yes")
+            self._cluster.switch_on([node_id])
         self._cluster.wait_until_healthy()
 
     # Clocks -----------------------------------------------------------------------------------------------------------

@@ -1,22 +1,36 @@
 """A cluster whose nodes each have a host, a disk and a clock of their own."""
 
 import subprocess
-import time
+from contextlib import suppress
 
-from tests.chaos.network import Network
+import psutil
+from tests.chaos.network import Network, Router
 from tests.cluster.nodes import SECRET, Cluster
 from tests.node.process import NodeProcess
 
 NODES = range(3)
 # A node's system clock is off by the seconds in a file. Nothing reaches the clock of its static log server.
-_PROGRAM = """
-import pathlib, sys, time
-file, time_ns = pathlib.Path(sys.argv.pop(1)), time.time_ns
-time.time_ns = lambda: time_ns() + int(file.read_text()) * 10**9
+CLOCK_PATCH = """
+import pathlib, time
+time_ns = time.time_ns
+time.time_ns = lambda: time_ns() + int(pathlib.Path({file!r}).read_text()) * 10**9
 time.time = lambda: time.time_ns() / 1e9
-from flowplane_engine.__main__ import main
-main()
 """
+_MAIN = "from flowplane_engine.__main__ import main; main()"
+
+
+def find_log_servers(node):
+    """Return the node's log server, or nothing while that is starting."""
+    with suppress(ValueError, psutil.Error):
+        return [node.log_server()]
+    return []
+
+
+def freeze(nodes):
+    """Stop nodes, so that none reacts to the death of another, and return their log servers."""
+    for node in nodes:
+        psutil.Process(node.process.pid).suspend()
+    return [server for node in nodes for server in find_log_servers(node)]
 
 
 class Machines(Cluster):
@@ -24,8 +38,9 @@ class Machines(Cluster):
 
     def __init__(self, folder):
         super().__init__(folder, "--disk-reserve", "32")
-        self.network = Network(len(NODES))
-        servers, routes = (",".join(f"{self.network.address(it)}:{port}" for it in NODES) for port in (4222, 6222))
+        network = Network(len(NODES))
+        self.router = Router(network.address, len(NODES))
+        servers, routes = (",".join(f"{network.address(it)}:{port}" for it in NODES) for port in (4222, 6222))
         self.layout = ("--partitions", str(self.partitions), "--log-servers", servers, "--log-routes", routes)
         for node_id in NODES:
             self.disk(node_id).mkdir()
@@ -33,9 +48,9 @@ class Machines(Cluster):
             self.set_clock(node_id, 0)
             self.nodes[node_id] = NodeProcess(
                 self.disk(node_id) / "data",
-                host=self.network.address(node_id),
-                program=("-c", _PROGRAM, folder / f"clock-{node_id}"),
-                wrapper=self.network.enter(node_id),
+                host=network.address(node_id),
+                program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + _MAIN),
+                wrapper=network.enter(node_id),
                 environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET},
             )
             self._stack.push(self.nodes[node_id])
@@ -43,19 +58,21 @@ class Machines(Cluster):
     def disk(self, node_id):
         return self.folder / f"disk-{node_id}"
 
+    def switch_off(self, node_ids, *, with_log_servers):
+        """Kill nodes at one moment, and return how many processes that were."""
+        servers = freeze([self.nodes[node_id] for node_id in node_ids])
+        for server in servers if with_log_servers else ():
+            server.kill()
+        for node_id in node_ids:
+            self.nodes[node_id].kill()
+        # A log server whose node has died stops by itself, and holds the folder's lock until then.
+        psutil.wait_procs(servers, timeout=100)
+        return len(node_ids) + (len(servers) if with_log_servers else 0)
+
+    def switch_on(self, node_ids):
+        for node_id in node_ids:
+            self.launch(node_id, "--require-data", "yes")
+
     def set_clock(self, node_id, seconds_ahead):
         (new := self.folder / "clock").write_text(str(seconds_ahead))
         new.replace(self.folder / f"clock-{node_id}")
-
-    def wait_until_idle(self):
-        """Wait until no log has grown for some seconds."""
-
-        def read_positions():
-            return [it["position"] for node in self.nodes.values() for it in node.status()["partitions"]]
-
-        def stands_still():
-            before = read_positions()
-            time.sleep(3)
-            return before == read_positions()
-
-        self.wait_until(stands_still)

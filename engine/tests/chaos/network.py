@@ -1,17 +1,16 @@
-"""A network of hosts, each in a namespace of its own. This process is their router, and reaches all of them.
-
-It needs namespaces of its own for users, network and processes, which `test_chaos` gives it.
-"""
+"""Faults of the network between hosts, made on their router, and a network of such hosts."""
 
 import fcntl
-import os
+import json
 import select
 import struct
 import subprocess
 import threading
 import time
 from collections import deque
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from itertools import permutations
 from pathlib import Path
 
 _TUNSETIFF, _TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
@@ -22,22 +21,78 @@ def _run(script, *wrapper):
     subprocess.run([*wrapper, "sh", "-ec", script], check=True)
 
 
+class Router:
+    """This process's network namespace, which forwards all packets between the hosts and reaches each of them."""
+
+    def __init__(self, find_address, hosts):
+        self._find_address, self._hosts = find_address, range(hosts)
+
+    @contextmanager
+    def dropping(self, directions):
+        """Drop all packets from the first host of each pair to the second."""
+        addresses = [self._find_address(host) for host in self._hosts]
+        rules = "".join(f"ip saddr {addresses[a]} ip daddr {addresses[b]} drop; " for a, b in directions)
+        _run(f"nft 'table ip faults {{ chain cut {{ type filter hook forward priority 0; {rules}}}; }}'")
+        try:
+            yield
+        finally:
+            _run("nft delete table ip faults")
+
+    @contextmanager
+    def delaying(self, seconds):
+        """Delay every packet between hosts. Not every kernel has netem, so they take a detour through this process."""
+        addresses = [self._find_address(host) for host in self._hosts]
+        rules = [f"iif {_find_interface(a)} to {b} table {_DELAY_TABLE}" for a, b in permutations(addresses, 2)]
+        with _detour(seconds):
+            _run("; ".join(f"ip rule add {rule}" for rule in rules))
+            try:
+                yield
+            finally:
+                _run("; ".join(f"ip rule delete {rule}" for rule in rules))
+
+
+def _find_interface(address):
+    return json.loads(subprocess.check_output(["ip", "-json", "route", "get", address]))[0]["dev"]
+
+
+@contextmanager
+def _detour(seconds):
+    """Provide a routing table whose packets come back after this time."""
+    is_over = threading.Event()
+
+    def return_packets():
+        held = deque()
+        while held or not is_over.is_set():
+            if select.select([tunnel], [], [], max(held[0][0] - time.monotonic(), 0) if held else seconds)[0]:
+                held.append((time.monotonic() + seconds, tunnel.read(65_536)))
+            while held and held[0][0] <= time.monotonic():
+                tunnel.write(held.popleft()[1])
+
+    with Path("/dev/net/tun").open("r+b", buffering=0) as tunnel, ThreadPoolExecutor(1) as pool:
+        fcntl.ioctl(tunnel, _TUNSETIFF, struct.pack("16sH", b"delay", _TUN_WITHOUT_HEADER))
+        for name in ("all", "delay"):
+            # The packets come back on another interface than their host's.
+            Path(f"/proc/sys/net/ipv4/conf/{name}/rp_filter").write_text("0")
+        _run(f"ip link set delay txqueuelen 10000 up; ip route add default dev delay table {_DELAY_TABLE}")
+        returning = pool.submit(return_packets)
+        try:
+            yield
+        finally:
+            is_over.set()
+        returning.result()
+
+
 class Network:
-    """The addresses are from the range that is reserved for benchmarks, and no packet can leave."""
+    """Hosts in a namespace each. Their addresses are from the range for benchmarks, and no packet can leave.
+
+    It needs namespaces of its own for users, network and processes, which `test_chaos` gives it.
+    """
 
     def __init__(self, hosts):
         assert not Path("/proc/net/route").read_text().splitlines()[1:], "This is not a network namespace of its own."
         _run("ip link set lo up")
         Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
-        for name in ("all", "default"):
-            # Delayed packets come back on another interface than their host's.
-            Path(f"/proc/sys/net/ipv4/conf/{name}/rp_filter").write_text("0")
         self._holders = [self._add_host(host) for host in range(hosts)]
-        self._delay_seconds = 0
-        self._tunnel = os.open("/dev/net/tun", os.O_RDWR)
-        fcntl.ioctl(self._tunnel, _TUNSETIFF, struct.pack("16sH", b"delay", _TUN_WITHOUT_HEADER))
-        _run(f"ip link set delay txqueuelen 10000 up; ip route add default dev delay table {_DELAY_TABLE}")
-        threading.Thread(target=self._return_packets, daemon=True).start()
 
     @staticmethod
     def address(host):
@@ -62,32 +117,3 @@ class Network:
             *("nsenter", f"--target={holder.pid}", "--net"),
         )
         return holder
-
-    @contextmanager
-    def dropping(self, directions):
-        """Drop all packets from the first host of each pair to the second."""
-        rules = "".join(f"ip saddr {self.address(a)} ip daddr {self.address(b)} drop; " for a, b in directions)
-        _run(f"nft 'table ip faults {{ chain cut {{ type filter hook forward priority 0; {rules}}}; }}'")
-        try:
-            yield
-        finally:
-            _run("nft delete table ip faults")
-
-    @contextmanager
-    def delaying(self, seconds):
-        """Delay every packet between hosts. Not every kernel has netem, so they take a detour through this process."""
-        self._delay_seconds = seconds
-        rules = [f"iif host{host} table {_DELAY_TABLE}" for host in range(len(self._holders))]
-        _run("; ".join(f"ip rule add {rule}" for rule in rules))
-        try:
-            yield
-        finally:
-            _run("; ".join(f"ip rule delete {rule}" for rule in rules))
-
-    def _return_packets(self):
-        held = deque()
-        while True:
-            if select.select([self._tunnel], [], [], max(held[0][0] - time.monotonic(), 0) if held else None)[0]:
-                held.append((time.monotonic() + self._delay_seconds, os.read(self._tunnel, 65_536)))
-            while held and held[0][0] <= time.monotonic():
-                os.write(self._tunnel, held.popleft()[1])

@@ -1,4 +1,4 @@
-"""Runs clients against a cluster under faults, and checks their history. `test_chaos` starts it in its namespaces."""
+"""Runs clients against a cluster under faults, and checks their history. It runs in the namespaces of a test."""
 
 import argparse
 import dataclasses
@@ -12,12 +12,13 @@ from pathlib import Path
 from tests.chaos.faults import Faults
 from tests.chaos.history import Outcome, find_violations
 from tests.chaos.machines import NODES, Machines
+from tests.chaos.pods import Pods
 from tests.chaos.workload import Workload
 
 
 def choose_faults(faults, arguments, chance):
     """Yield the faults that are named, and then random ones until enough processes were killed."""
-    yield from (getattr(faults, name) for name in arguments.faults)
+    yield from faults.weights if arguments.faults == ["all"] else (getattr(faults, name) for name in arguments.faults)
     while faults.kills < arguments.kills:
         yield from chance.choices(list(faults.weights), list(faults.weights.values()))
 
@@ -57,11 +58,12 @@ def keep_evidence(cluster, history, folder):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
-    parser.add_argument("faults", nargs="*")
+    parser.add_argument("faults", nargs="*", help='these come first; "all" means each kind once')
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kills", type=int, default=0)
+    parser.add_argument("--pods", type=json.loads, help="a cluster on the testbed: the arguments of `Pods`, as JSON")
     arguments = parser.parse_args()
-    with Machines(arguments.folder) as cluster:
+    with Pods(**arguments.pods) if arguments.pods else Machines(arguments.folder) as cluster:
         workload = Workload(cluster, arguments.seed)
         try:
             with workload.running():

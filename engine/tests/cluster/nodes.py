@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import time
 from contextlib import ExitStack, contextmanager
 
 from tests.cluster.client import Client
@@ -11,12 +12,62 @@ from tests.node.process import NodeProcess
 SECRET = "the-secret-of-the-tests-with-enough-characters"
 
 
-class Cluster(Client):
+class ObservedCluster(Client):
+    """Waits for states of a cluster, wherever its nodes run."""
+
+    def __init__(self, nodes, partitions):
+        super().__init__(nodes)
+        self.partitions = partitions
+
+    def leaders(self, node_id=None):
+        """Return each partition's leader, as a node sees it."""
+        node = self.nodes[min(self.running) if node_id is None else node_id]
+        return {partition["id"]: partition["leader"] for partition in node.status()["partitions"]}
+
+    def wait_until_healthy(self):
+        """Wait until all running nodes serve and agree on evenly spread leaders, and return these."""
+
+        def find_leaders():
+            running = self.running
+            statuses = [node.status() for node in running.values()]
+            if any((status["state"], status["nodes"]) != ("serving", sorted(running)) for status in statuses):
+                return None
+            first, *others = ([partition["leader"] for partition in status["partitions"]] for status in statuses)
+            loads = [first.count(node_id) for node_id in running]
+            is_settled = sum(loads) == self.partitions and max(loads) - min(loads) <= 1
+            return is_settled and all(other == first for other in others) and dict(enumerate(first, 1))
+
+        return self.wait_until(find_leaders)
+
+    def wait_until_equal(self):
+        """Wait until all running nodes have read the same records."""
+
+        def are_equal():
+            positions = {tuple(it["position"] for it in node.status()["partitions"]) for node in self.running.values()}
+            return len(positions) == 1
+
+        self.wait_until(are_equal)
+
+    def wait_until_idle(self):
+        """Wait until no log has grown for some seconds."""
+
+        def read_positions():
+            return [it["position"] for node in self.nodes.values() for it in node.status()["partitions"]]
+
+        def stands_still():
+            before = read_positions()
+            time.sleep(3)
+            return before == read_positions()
+
+        self.wait_until(stands_still)
+
+
+class Cluster(ObservedCluster):
     """Three or five log nodes and any further ones, on free ports."""
 
     def __init__(self, folder, *options, partitions=3, replicas=3, program=()):
-        self.folder, self.options, self.partitions = folder, options, partitions
-        super().__init__({})
+        super().__init__({}, partitions)
+        self.folder, self.options = folder, options
         self._program = program
         self._replicas = replicas
         self._stack = ExitStack()
@@ -85,37 +136,6 @@ class Cluster(Client):
             yield
         finally:
             os.kill(pid, signal.SIGCONT)
-
-    # Queries ----------------------------------------------------------------------------------------------------------
-
-    def leaders(self, node_id=None):
-        """Return each partition's leader, as a node sees it."""
-        node = self.nodes[min(self.running) if node_id is None else node_id]
-        return {partition["id"]: partition["leader"] for partition in node.status()["partitions"]}
-
-    def wait_until_healthy(self):
-        """Wait until all running nodes serve and agree on evenly spread leaders, and return these."""
-
-        def find_leaders():
-            running = self.running
-            statuses = [node.status() for node in running.values()]
-            if any((status["state"], status["nodes"]) != ("serving", sorted(running)) for status in statuses):
-                return None
-            first, *others = ([partition["leader"] for partition in status["partitions"]] for status in statuses)
-            loads = [first.count(node_id) for node_id in running]
-            is_settled = sum(loads) == self.partitions and max(loads) - min(loads) <= 1
-            return is_settled and all(other == first for other in others) and dict(enumerate(first, 1))
-
-        return self.wait_until(find_leaders)
-
-    def wait_until_equal(self):
-        """Wait until all running nodes have read the same records."""
-
-        def are_equal():
-            positions = {tuple(it["position"] for it in node.status()["partitions"]) for node in self.running.values()}
-            return len(positions) == 1
-
-        self.wait_until(are_equal)
 
     def take_snapshots(self):
         self.wait_until_equal()

@@ -38,7 +38,21 @@ class UnixConnection(http.client.HTTPConnection):
         self.sock.connect(str(self._path))
 
 
-class NodeProcess:
+class NodeQueries:
+    """What tests ask of any node that has a `process` and answers a `request`."""
+
+    def log_server(self):
+        (server,) = (child for child in psutil.Process(self.process.pid).children() if child.name() == "nats-server")
+        return server
+
+    def status(self):
+        return json.loads(self.request("/status")[1])
+
+    def instances_started(self):
+        return sum(count for _, count in json.loads(self.request("/usage")[1])["instances_started"])
+
+
+class NodeProcess(NodeQueries):
     """A node on a free port, with its data in a folder that outlives it."""
 
     def __init__(
@@ -118,10 +132,6 @@ class NodeProcess:
         """The node's stderr output since its first start."""
         return self._errors.read_text()
 
-    def log_server(self):
-        (server,) = (child for child in psutil.Process(self.process.pid).children() if child.name() == "nats-server")
-        return server
-
     def kill(self):
         """Kill the node with SIGKILL."""
         if self.process is not None:
@@ -149,12 +159,6 @@ class NodeProcess:
             return response.status, response.read()
         finally:
             connection.close()
-
-    def status(self):
-        return json.loads(self.request("/status")[1])
-
-    def instances_started(self):
-        return sum(count for _, count in json.loads(self.request("/usage")[1])["instances_started"])
 
     def deploy(self, *files):
         resources = [pb.Resource(name="model.bpmn", content=file) for file in files or (ONE_TASK,)]

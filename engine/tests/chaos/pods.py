@@ -1,0 +1,151 @@
+"""A cluster in pods on the Kubernetes testbed, with the faults of `Machines`. Clients reach it through the edge.
+
+This runs inside the testbed, where the pods' processes and volumes are visible, and their packets are routed. The pods
+must have /volume on their PYTHONPATH.
+"""
+
+import http.client
+import json
+import os
+import subprocess
+import tempfile
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+
+import grpc
+import psutil
+from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
+from tests.chaos.machines import CLOCK_PATCH, NODES, freeze
+from tests.chaos.network import Router
+from tests.cluster.client import wait_until
+from tests.cluster.nodes import ObservedCluster
+from tests.node.process import NodeQueries
+
+_MANAGEMENT_PORT = 9600
+
+
+def _kubectl(namespace, *arguments):
+    command = ["kubectl", "--kubeconfig", os.environ["TESTBED_KUBECONFIG"], "--namespace", namespace, *arguments]
+    return subprocess.check_output(command, text=True)
+
+
+def _get(namespace, name):
+    return json.loads(_kubectl(namespace, "get", name, "--output", "json"))
+
+
+class ContainerProcess(psutil.Process):
+    """A process that is not a child, as far as the tests use one like `subprocess.Popen`."""
+
+    def poll(self):
+        with suppress(psutil.NoSuchProcess):
+            if self.is_running() and self.status() != psutil.STATUS_ZOMBIE:
+                return None
+        return "exited"
+
+
+class PodNode(NodeQueries):
+    """The node in one pod of the StatefulSet."""
+
+    def __init__(self, namespace, node_id, connect):
+        self.name, self.connect = f"engine-{node_id}", connect
+        self.gateway = GatewayStub(connect())
+        self.process = None
+        self._namespace = namespace
+        volume = _get(namespace, f"pvc/data-{self.name}")["spec"]["volumeName"]
+        self.volume = Path(_get(namespace, f"pv/{volume}")["spec"]["hostPath"]["path"])
+        self.folder = self.volume / "data"
+        self.attach()
+
+    def attach(self):
+        """Wait until the pod has a new process and an address."""
+        self.process = wait_until(self._find_new_process)
+        pod = wait_until(lambda: (pod := _get(self._namespace, f"pod/{self.name}"))["status"].get("podIP") and pod)
+        self.address = pod["status"]["podIP"]
+
+    def _find_new_process(self):
+        for process in psutil.process_iter():
+            with suppress(psutil.Error):
+                if process != self.process and process.cmdline()[-1:] == ["flowplane_engine"]:
+                    settings = process.environ()
+                    is_of_cluster = self._namespace in settings.get("FLOWPLANE_ENGINE_ADVERTISE", "")
+                    # A snapshot is written by a fork of the node.
+                    is_fork = process.parent() and process.parent().cmdline() == process.cmdline()
+                    if is_of_cluster and settings["FLOWPLANE_ENGINE_NODE_ID"] == self.name and not is_fork:
+                        return ContainerProcess(process.pid)
+        return None
+
+    @property
+    def errors(self):
+        """The output of the pod's current container."""
+        with suppress(subprocess.CalledProcessError):
+            return _kubectl(self._namespace, "logs", self.name)
+        return ""
+
+    def request(self, path, method="GET"):
+        with closing(http.client.HTTPConnection(self.address, _MANAGEMENT_PORT, timeout=30)) as connection:
+            connection.request(method, path)
+            response = connection.getresponse()
+            return response.status, response.read()
+
+
+class Pods(ObservedCluster):
+    """Three nodes with three partitions, which are running already."""
+
+    def __init__(self, namespace, address, authority, token):
+        credentials = grpc.composite_channel_credentials(
+            grpc.ssl_channel_credentials(Path(authority).read_bytes()), grpc.access_token_call_credentials(token)
+        )
+        options = [("grpc.use_local_subchannel_pool", 1), ("grpc.max_reconnect_backoff_ms", 1000)]
+
+        def connect():
+            return grpc.secure_channel(address, credentials, options)
+
+        super().__init__({node_id: PodNode(namespace, node_id, connect) for node_id in NODES}, partitions=3)
+        self.router = Router(lambda node_id: self.nodes[node_id].address, len(NODES))
+        self._namespace = namespace
+        self._stack = ExitStack()
+
+    def __enter__(self):
+        self.switch_off(NODES, with_log_servers=True)
+        for node_id, node in self.nodes.items():
+            self._shrink(node.volume)
+            (node.volume / "sitecustomize.py").write_text(CLOCK_PATCH.format(file="/volume/clock"))
+            self.set_clock(node_id, 0)
+        self.switch_on(NODES)
+        self.wait_until_healthy()
+        return self
+
+    def __exit__(self, *_):
+        self._stack.close()
+
+    def _shrink(self, volume):
+        """Move a volume to a file system of its own, which a fault can fill."""
+        with tempfile.TemporaryDirectory() as copy:
+            subprocess.run(["cp", "--archive", f"{volume}/.", copy], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m", "disk", volume], check=True)
+            self._stack.callback(subprocess.run, ["umount", "--lazy", volume], check=True)
+            subprocess.run(["cp", "--archive", f"{copy}/.", volume], check=True)
+
+    def disk(self, node_id):
+        return self.nodes[node_id].volume
+
+    def switch_off(self, node_ids, *, with_log_servers):
+        """The kubelet would restart a killed node at once, so the nodes stay frozen until `switch_on` kills them."""
+        servers = freeze([self.nodes[node_id] for node_id in node_ids])
+        for server in servers if with_log_servers else ():
+            server.kill()
+        return len(node_ids) + (len(servers) if with_log_servers else 0)
+
+    def switch_on(self, node_ids):
+        """Replace the pods. They get new addresses, and the kubelet's growing delay between restarts does not apply."""
+        nodes = [self.nodes[node_id] for node_id in node_ids]
+        _kubectl(self._namespace, "delete", "pod", *(node.name for node in nodes), "--wait=false")
+        for node in nodes:
+            with suppress(psutil.NoSuchProcess):
+                node.process.kill()
+        for node in nodes:
+            node.attach()
+
+    def set_clock(self, node_id, seconds_ahead):
+        (new := self.disk(node_id) / "new-clock").write_text(str(seconds_ahead))
+        new.replace(self.disk(node_id) / "clock")
