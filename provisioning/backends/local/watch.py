@@ -44,7 +44,8 @@ class _WatchedNode:
         save_report(self.folder, self.process, self.report)
         now = time.monotonic()
         is_starting = self.report.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
-        self.poll_at = now + (POLL_NEW_SECONDS if is_starting else POLL_SECONDS)
+        # All nodes are due together, because waking up for each costs more than its request.
+        self.poll_at = now + POLL_NEW_SECONDS if is_starting else (now // POLL_SECONDS + 1) * POLL_SECONDS
         return self.report != previous
 
 
