@@ -20,6 +20,7 @@ from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 from bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
+from bench.idle_clusters import measure_idle_clusters
 from embedded.engine import SOURCE
 from embedded.environment import chosen_ports
 from embedded.http_client import UserClient, wait_for
@@ -34,7 +35,10 @@ def main() -> int:
     """Measure, and let the engine's benchmark print one table of everything."""
     with temporary_home() as home:
         release = prepare_machine(home, chosen_ports()).binaries.engine
-    options = sys.argv[1:] or ["--more-figures", json.dumps([_measure_creation(), _measure_demo()])]
+    options = sys.argv[1:] or [
+        "--more-figures",
+        json.dumps([_measure_creation(), _measure_demo(), *measure_idle_clusters()]),
+    ]
     command = [sys.executable, "-m", "benchmark", "--program", str(release / "flowplane-engine"), *options]
     return subprocess.run(command, cwd=SOURCE, check=False).returncode
 

@@ -109,9 +109,9 @@ def _healthy_cluster(client: UserClient) -> tuple[str, float]:
     return cluster_id, (healthy - accepted).total_seconds()
 
 
-def create_cluster(client: UserClient) -> Any:
+def create_cluster(client: UserClient, stage: str = "dev") -> Any:
     """Request a small cluster and return the response."""
-    body = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
+    body = {"name": f"bench-{uuid4().hex[:6]}", "stage": stage, "region": "local", "plan_type": "small"}
     return client.api("POST", "/clusters", {**body, "channel": "stable"})
 
 
@@ -156,19 +156,20 @@ def _memory(machine: Machine, supervisor: Supervisor) -> str:
     """Describe each process's proportional set size, which counts shared pages only once in total."""
     runner = psutil.Process(int(supervisor.pid))
     children = {child.pid: child for child in runner.children(recursive=True)}
-    parts: dict[str, float] = {"supervisor": _pss(runner)}
+    parts: dict[str, float] = {"supervisor": measure_pss(runner)}
     for name in ("postgres", "redis", "web", "worker", "clock", "watch"):
         parent = children[supervisor.pid_of(name)]
-        parts[name] = _pss(parent) + sum(_pss(child) for child in parent.children(recursive=True))
+        parts[name] = measure_pss(parent) + sum(measure_pss(child) for child in parent.children(recursive=True))
     nodes = ", ".join(
-        f"{_pss(node) + sum(_pss(child) for child in node.children(recursive=True)):.0f} MB"
+        f"{measure_pss(node) + sum(measure_pss(child) for child in node.children(recursive=True)):.0f} MB"
         for node in nodes_of(machine)
     )
     breakdown = ", ".join(f"{name} {size:.0f}" for name, size in parts.items())
     return f"control plane {sum(parts.values()):.0f} MB ({breakdown}); one node of the size small with its log: {nodes}"
 
 
-def _pss(process: psutil.Process) -> float:
+def measure_pss(process: psutil.Process) -> float:
+    """Return a process's proportional set size in MB."""
     return float(process.memory_full_info().pss) / 1e6
 
 

@@ -1,6 +1,6 @@
 """Measure a node, and print each result with its goal.
 
-    python -m benchmark [--seconds 5] [--only rates,memory,waiting,cluster,operaton]
+    python -m benchmark [--seconds 5] [--only rates,memory,partitions,waiting,million,cluster,operaton]
 
 The load generators run on the same machine and share its cores with the node. Run nothing else at the same time.
 """
@@ -26,6 +26,7 @@ from benchmark.running_node import RunningNode
 
 FEW_WAITING = 1_000
 MANY_WAITING = 100_000
+MOST_WAITING = 1_000_000
 IDLE_SECONDS = 5
 OPERATON_WARM_UP = 500
 OPERATON_ORDERS = 2_000
@@ -43,7 +44,7 @@ def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
             order = run_callers(node, "order", 64, seconds)
     return [
         Figure("one task, 4 callers", few.rate, 700, "instances/s", few.describe("job stream"), is_at_most=False),
-        Figure("CPU per instance", few.cpu_ms, 1.1, "ms", "node and log server"),
+        Figure("CPU per instance", few.cpu_ms, 0.8, "ms", "node and log server"),
         Figure("one task, 64 callers", many.rate, 1600, "instances/s", many.describe("polling"), is_at_most=False),
         Figure(
             "order with three tasks, 64 callers",
@@ -63,6 +64,16 @@ def measure_memory(node: RunningNode, _: float) -> list[Figure]:
         return [Figure("idle memory", node.memory_mb(with_log_server=True), 80, "MB", "RSS of node and log server")]
 
 
+def measure_partitions(baseline: RunningNode, seconds: float) -> list[Figure]:
+    """Compare the CPU per instance of two partitions and of one."""
+    with baseline, RunningNode([*baseline.program, "--partitions", "2"], baseline.folder / "two") as node:
+        for target in (node, baseline):
+            target.deploy(model("one", ONE_TASK))
+        with workers(node, ONE_TASK, streams=True), workers(baseline, ONE_TASK, streams=True):
+            ratio = compare_cpu(node, baseline, "one", 4, seconds)
+    return [Figure("CPU with two partitions", ratio, 1.15, "x", f"against one; 4 callers; {PAIRS} interleaved pairs")]
+
+
 def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
     """Compare CPU use with few and many waiting instances, then time a restart after a kill."""
     with node, RunningNode(node.program, node.folder / "baseline") as baseline:
@@ -80,6 +91,23 @@ def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
         Figure(f"CPU with {waiting}", ratio, 1.2, "x", f"against {FEW_WAITING:,}; {PAIRS} interleaved pairs"),
         Figure(f"memory with {waiting}", memory, 160, "MB", f"RSS of the node alone; {restored:.0f} MB after the kill"),
         Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
+    ]
+
+
+def measure_million(node: RunningNode, _: float) -> list[Figure]:
+    """Measure the memory of a million waiting instances, then time a restart after a kill."""
+    with node:
+        node.deploy(model("waiting", ("never",)))
+        start_instances(node, "waiting", MOST_WAITING)
+        node.wait_for_snapshot()
+        memory_gb = node.memory_mb(with_log_server=True) / 1000
+        node.kill()
+        seconds_until_serving = node.start()
+        restored_gb = node.memory_mb(with_log_server=True) / 1000
+    method = f"RSS of node and log server; {restored_gb:.2f} GB after the kill"
+    return [
+        Figure(f"memory with {MOST_WAITING:,} waiting instances", memory_gb, 1.5, "GB", method),
+        Figure("serving them again after a kill", seconds_until_serving, 15, "s", "the same instances"),
     ]
 
 
@@ -117,7 +145,9 @@ def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
 PARTS: dict[str, Callable[[RunningNode, float], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
+    "partitions": measure_partitions,
     "waiting": measure_waiting,
+    "million": measure_million,
     "cluster": measure_cluster,
     "operaton": measure_operaton,
 }

@@ -45,6 +45,7 @@ def measure_cluster(template: RunningNode, seconds: float) -> list[Figure]:
         servers = [_time_outage(nodes, kill % NODES, RunningNode.kill_with_log_server) for kill in range(KILLS)]
     return [
         Figure("three nodes, 4 callers", few.rate, 350, "instances/s", few.describe("on a follower"), is_at_most=False),
+        Figure("three nodes, p99", few.p99_ms, 40, "ms", "the same calls"),
         Figure("outage after the leader is killed", max(leaders), 2, "s", _describe(leaders)),
         Figure("outage after a node and its log server are killed", max(servers), 10, "s", _describe(servers)),
     ]

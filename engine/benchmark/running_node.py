@@ -66,6 +66,11 @@ class RunningNode:
                 raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
             time.sleep(0.01)
 
+    def wait_for_snapshot(self) -> None:
+        """Wait until no snapshot is being written. That process shares the node's memory, and would count twice."""
+        while len(process_tree(self._process.pid)) > len(("node", "log server")):
+            time.sleep(0.1)
+
     def kill(self) -> None:
         """Kill the node."""
         self._process.kill()
