@@ -172,7 +172,7 @@ bench-product: setup-development ## Measure the time to a healthy cluster, an id
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue
 
-bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 5 minutes)
+bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
 
 bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)

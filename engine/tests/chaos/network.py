@@ -61,12 +61,13 @@ def _detour(seconds):
     is_over = threading.Event()
 
     def return_packets():
-        held = deque()
+        held, returned = deque(), 0
         while held or not is_over.is_set():
             if select.select([tunnel], [], [], max(held[0][0] - time.monotonic(), 0) if held else seconds)[0]:
                 held.append((time.monotonic() + seconds, tunnel.read(65_536)))
             while held and held[0][0] <= time.monotonic():
-                tunnel.write(held.popleft()[1])
+                returned += tunnel.write(held.popleft()[1])
+        return returned
 
     with Path("/dev/net/tun").open("r+b", buffering=0) as tunnel, ThreadPoolExecutor(1) as pool:
         fcntl.ioctl(tunnel, _TUNSETIFF, struct.pack("16sH", b"delay", _TUN_WITHOUT_HEADER))
@@ -79,7 +80,7 @@ def _detour(seconds):
             yield
         finally:
             is_over.set()
-        returning.result()
+        assert returning.result(), "No packet was delayed."
 
 
 class Network:

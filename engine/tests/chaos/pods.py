@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
@@ -149,3 +150,7 @@ class Pods(ObservedCluster):
     def set_clock(self, node_id, seconds_ahead):
         (new := self.disk(node_id) / "new-clock").write_text(str(seconds_ahead))
         new.replace(self.disk(node_id) / "clock")
+        if seconds_ahead:
+            program = ("python3", "-c", "import time; print(time.time())")
+            seen = float(_kubectl(self._namespace, "exec", self.nodes[node_id].name, "--", *program))
+            assert abs(seen - seconds_ahead - time.time()) < abs(seconds_ahead) / 2, "The pod's clock is not shifted."
