@@ -129,7 +129,7 @@ chaos-k8s-engines: setup-development ## Run the second part of chaos-k8s: killed
 	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
 chaos-k8s-histories: setup-development ## Run the third part of chaos-k8s: the engine's faults, in pods (SEED=1, KILLS=50)
-	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py
+	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
 
 testbed-build: setup-development
 	$(TESTBED) build

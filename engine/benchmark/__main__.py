@@ -95,18 +95,17 @@ def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
 
 
 def measure_million(node: RunningNode, _: float) -> list[Figure]:
-    """Measure the memory of a million waiting instances, then time a restart after a kill."""
+    """Time a restart with a million waiting instances after a kill, and measure their memory."""
     with node:
         node.deploy(model("waiting", ("never",)))
         start_instances(node, "waiting", MOST_WAITING)
-        node.wait_for_snapshot()
-        memory_gb = node.memory_mb(with_log_server=True) / 1000
         node.kill()
         seconds_until_serving = node.start()
-        restored_gb = node.memory_mb(with_log_server=True) / 1000
-    method = f"RSS of node and log server; {restored_gb:.2f} GB after the kill"
+        memory_gb = node.memory_mb(with_log_server=True) / 1000
+        peak_gb = node.measure_snapshot_peak_mb() / 1000
     return [
-        Figure(f"memory with {MOST_WAITING:,} waiting instances", memory_gb, 1.5, "GB", method),
+        Figure(f"memory with {MOST_WAITING:,} waiting instances", memory_gb, 1.5, "GB", "RSS of node and log server"),
+        Figure("their peak during a snapshot", peak_gb, 1.5, "GB", "PSS, with the process that writes it"),
         Figure("serving them again after a kill", seconds_until_serving, 15, "s", "the same instances"),
     ]
 

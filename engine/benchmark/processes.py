@@ -39,6 +39,16 @@ def memory_mb(pids: list[int]) -> float:
     return kibibytes * 1024 / 1e6
 
 
+def proportional_memory_mb(pids: list[int]) -> float:
+    """Return the memory of processes in MB. A shared page is divided among the processes that have it."""
+    kibibytes = 0
+    for pid in pids:
+        with suppress(FileNotFoundError, ProcessLookupError):
+            lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+            kibibytes += sum(int(line.split()[1]) for line in lines if line.startswith("Pss:"))
+    return kibibytes * 1024 / 1e6
+
+
 def free_port() -> int:
     """Return a free loopback port that the system will not assign to another process for a minute."""
     # The side that closes a connection first keeps its port in TIME_WAIT.

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import select
 import signal
+import socket
 import subprocess
 import time
 from typing import TYPE_CHECKING, Any
@@ -13,7 +15,7 @@ from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 from benchmark.credentials import AUDIENCE, write_credentials
-from benchmark.processes import cpu_seconds, free_port, memory_mb, process_tree
+from benchmark.processes import cpu_seconds, free_port, memory_mb, process_tree, proportional_memory_mb
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -66,10 +68,17 @@ class RunningNode:
                 raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
             time.sleep(0.01)
 
-    def wait_for_snapshot(self) -> None:
-        """Wait until no snapshot is being written. That process shares the node's memory, and would count twice."""
-        while len(process_tree(self._process.pid)) > len(("node", "log server")):
-            time.sleep(0.1)
+    def measure_snapshot_peak_mb(self) -> float:
+        """Take a snapshot, and return the most memory that node, log server and its writer had together."""
+        peak = 0.0
+        with socket.socket(socket.AF_UNIX) as management:
+            management.connect(str(self.folder / "data" / "management.sock"))
+            management.sendall(b"POST /snapshot HTTP/1.1\r\n\r\n")
+            while not select.select([management], [], [], 0.05)[0]:
+                peak = max(peak, proportional_memory_mb(process_tree(self._process.pid)))
+            if not (response := management.recv(1024)).startswith(b"HTTP/1.1 200"):
+                raise RuntimeError(f"The snapshot failed: {response!r}")
+        return peak
 
     def kill(self) -> None:
         """Kill the node."""

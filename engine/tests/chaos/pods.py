@@ -50,7 +50,7 @@ class PodNode(NodeQueries):
     def __init__(self, namespace, node_id, connect):
         self.name, self.connect = f"engine-{node_id}", connect
         self.gateway = GatewayStub(connect())
-        self.process = None
+        self._pod_uid = None
         self._namespace = namespace
         volume = _get(namespace, f"pvc/data-{self.name}")["spec"]["volumeName"]
         self.volume = Path(_get(namespace, f"pv/{volume}")["spec"]["hostPath"]["path"])
@@ -58,22 +58,27 @@ class PodNode(NodeQueries):
         self.attach()
 
     def attach(self):
-        """Wait until the pod has a new process and an address."""
-        self.process = wait_until(self._find_new_process)
-        pod = wait_until(lambda: (pod := _get(self._namespace, f"pod/{self.name}"))["status"].get("podIP") and pod)
-        self.address = pod["status"]["podIP"]
+        """Wait until another pod than before has an address and a process."""
 
-    def _find_new_process(self):
+        def find_new_pod():
+            # Between two pods, there is none.
+            found = _kubectl(self._namespace, "get", "pod", self.name, "--ignore-not-found", "--output", "json")
+            pod = json.loads(found or "null")
+            return pod and pod["metadata"]["uid"] != self._pod_uid and pod["status"].get("podIP") and pod
+
+        pod = wait_until(find_new_pod)
+        self._pod_uid, self.address = pod["metadata"]["uid"], pod["status"]["podIP"]
+        self.process = wait_until(self._find_process)
+
+    def _find_process(self):
+        """Return the pod's oldest process that runs the engine. A younger one is a fork that writes a snapshot."""
+        found = []
         for process in psutil.process_iter():
-            with suppress(psutil.Error):
-                if process != self.process and process.cmdline()[-1:] == ["flowplane_engine"]:
-                    settings = process.environ()
-                    is_of_cluster = self._namespace in settings.get("FLOWPLANE_ENGINE_ADVERTISE", "")
-                    # A snapshot is written by a fork of the node.
-                    is_fork = process.parent() and process.parent().cmdline() == process.cmdline()
-                    if is_of_cluster and settings["FLOWPLANE_ENGINE_NODE_ID"] == self.name and not is_fork:
-                        return ContainerProcess(process.pid)
-        return None
+            with suppress(psutil.Error, OSError):
+                is_engine = process.cmdline()[-1:] == ["flowplane_engine"]
+                if is_engine and self._pod_uid in Path(f"/proc/{process.pid}/cgroup").read_text():
+                    found.append(ContainerProcess(process.pid))
+        return min(found, key=psutil.Process.create_time, default=None)
 
     @property
     def errors(self):
