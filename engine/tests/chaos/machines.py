@@ -27,7 +27,7 @@ def find_log_servers(node):
 
 
 def freeze(nodes):
-    """Stop nodes, so that none reacts to the death of another, and return their log servers."""
+    """Stop nodes, so that none reacts when another is killed, and return their log servers."""
     for node in nodes:
         psutil.Process(node.process.pid).suspend()
     return [server for node in nodes for server in find_log_servers(node)]
