@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import psutil
 from minio import Minio
+from tests.node.process import suspend
 
 ACCESS_KEY, SECRET_KEY, BUCKET = "tests", "secret-of-the-tests", "backups"
 
@@ -26,7 +27,7 @@ class Store(NamedTuple):
     @contextmanager
     def frozen(self):
         """Make the store accept connections but never respond."""
-        self.process.suspend()
+        suspend(self.process)
         try:
             yield
         finally:

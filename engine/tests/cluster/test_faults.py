@@ -12,6 +12,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
+from tests.node.process import suspend
 from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
 
 pytestmark = pytest.mark.timeout(900)
@@ -49,7 +50,7 @@ def test_a_node_whose_log_server_hangs_answers_but_is_not_ready(cluster):
     server = cluster.nodes[2].log_server()
     # More than fits into the connection to that server.
     large = pb.CreateProcessInstanceRequest(bpmnProcessId="process", variables=json.dumps({"a": "x" * 3_000_000}))
-    server.suspend()
+    suspend(server)
     try:
         for call in [cluster.nodes[2].gateway.CreateProcessInstance.future(large, timeout=200) for _ in range(6)]:
             assert call.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}

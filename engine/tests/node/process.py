@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import grpc
@@ -25,6 +26,19 @@ def run_command(*options):
     """Run the engine's command to its end."""
     command = [sys.executable, "-m", "flowplane_engine", *map(str, options)]
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)
+
+
+def suspend(server):
+    """Stop a process, and wait for all its threads. On a busy machine, some go on working after the signal."""
+
+    def is_working(thread):
+        with suppress(psutil.NoSuchProcess):
+            return psutil.Process(thread.id).status() != psutil.STATUS_STOPPED
+        return False
+
+    server.suspend()
+    while any(map(is_working, server.threads())):
+        time.sleep(0.001)
 
 
 class UnixConnection(http.client.HTTPConnection):

@@ -9,7 +9,7 @@ from pathlib import Path
 import grpc
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.node.process import ROOT, NodeProcess
+from tests.node.process import ROOT, NodeProcess, suspend
 
 MEGABYTE = 1024 * 1024
 
@@ -135,7 +135,7 @@ def create_slowly(node):
 def test_a_disk_that_becomes_full_under_a_write_loses_nothing(node, disk):
     keys = {node.create()}
     server = node.log_server()
-    server.suspend()
+    suspend(server)
     request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=f'{{"a":"{"x" * 99999}"}}')
     call = node.gateway.CreateProcessInstance.future(request)
     node.wait_until(lambda: b"flowplane_engine_element_instances 5.0" in node.request("/metrics")[1])

@@ -8,6 +8,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, process, service_task, start
+from tests.node.process import suspend
 
 
 def metrics(node):
@@ -47,7 +48,7 @@ def test_instances_are_counted_in_the_hour_of_their_start(node):
 def test_a_count_is_reported_only_when_it_is_on_disk(node):
     node.deploy()
     server = node.log_server()
-    server.suspend()
+    suspend(server)
     call = node.gateway.CreateProcessInstance.future(
         pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
     )
