@@ -156,20 +156,20 @@ def _memory(machine: Machine, supervisor: Supervisor) -> str:
     """Describe each process's proportional set size, which counts shared pages only once in total."""
     runner = psutil.Process(int(supervisor.pid))
     children = {child.pid: child for child in runner.children(recursive=True)}
-    parts: dict[str, float] = {"supervisor": measure_pss(runner)}
+    parts: dict[str, float] = {"supervisor": _pss(runner)}
     for name in ("postgres", "redis", "web", "worker", "clock", "watch"):
-        parent = children[supervisor.pid_of(name)]
-        parts[name] = measure_pss(parent) + sum(measure_pss(child) for child in parent.children(recursive=True))
-    nodes = ", ".join(
-        f"{measure_pss(node) + sum(measure_pss(child) for child in node.children(recursive=True)):.0f} MB"
-        for node in nodes_of(machine)
-    )
+        parts[name] = measure_pss(children[supervisor.pid_of(name)])
+    nodes = ", ".join(f"{measure_pss(node):.0f} MB" for node in nodes_of(machine))
     breakdown = ", ".join(f"{name} {size:.0f}" for name, size in parts.items())
     return f"control plane {sum(parts.values()):.0f} MB ({breakdown}); one node of the size small with its log: {nodes}"
 
 
 def measure_pss(process: psutil.Process) -> float:
-    """Return a process's proportional set size in MB."""
+    """Return the proportional set size of a process and its descendants, in MB."""
+    return sum(map(_pss, (process, *process.children(recursive=True))))
+
+
+def _pss(process: psutil.Process) -> float:
     return float(process.memory_full_info().pss) / 1e6
 
 

@@ -49,7 +49,7 @@ def measure_idle_clusters(stage: str = "dev", minutes: float = 2) -> list[dict[s
             assert len(nodes) == CLUSTERS
             groups = nodes, [psutil.Process(supervisor.pid_of("watch"))], [psutil.Process(int(supervisor.pid))]
             engines, watch, control_plane = _measure_cpu_percent(groups, minutes * 60)
-            memory_gb = sum(map(measure_pss, _with_children(nodes))) / 1000
+            memory_gb = sum(map(measure_pss, nodes)) / 1000
     what = f"{CLUSTERS} idle clusters"
     cpu_method = (
         f"nodes and log servers {engines:.1f} %, the watch process {watch:.1f} %, over {minutes:g} minutes; "

@@ -26,11 +26,15 @@ def find_log_servers(node):
     return []
 
 
-def freeze(nodes):
-    """Stop nodes, so that none reacts when another is killed, and return their log servers."""
+def freeze(nodes, *, kills_log_servers):
+    """Stop nodes, so that none reacts when another is killed. Return their log servers, and the number of kills."""
     for node in nodes:
         psutil.Process(node.process.pid).suspend()
-    return [server for node in nodes for server in find_log_servers(node)]
+    servers = [server for node in nodes for server in find_log_servers(node)]
+    killed = servers if kills_log_servers else []
+    for server in killed:
+        server.kill()
+    return servers, len(nodes) + len(killed)
 
 
 class Machines(Cluster):
@@ -60,14 +64,12 @@ class Machines(Cluster):
 
     def switch_off(self, node_ids, *, with_log_servers):
         """Kill nodes at one moment, and return how many processes that were."""
-        servers = freeze([self.nodes[node_id] for node_id in node_ids])
-        for server in servers if with_log_servers else ():
-            server.kill()
+        servers, kills = freeze([self.nodes[node_id] for node_id in node_ids], kills_log_servers=with_log_servers)
         for node_id in node_ids:
             self.nodes[node_id].kill()
         # A log server whose node has died stops by itself, and holds the folder's lock until then.
         psutil.wait_procs(servers, timeout=100)
-        return len(node_ids) + (len(servers) if with_log_servers else 0)
+        return kills
 
     def switch_on(self, node_ids):
         for node_id in node_ids:

@@ -137,10 +137,8 @@ class Pods(ObservedCluster):
 
     def switch_off(self, node_ids, *, with_log_servers):
         """The kubelet would restart a killed node at once, so the nodes stay frozen until `switch_on` kills them."""
-        servers = freeze([self.nodes[node_id] for node_id in node_ids])
-        for server in servers if with_log_servers else ():
-            server.kill()
-        return len(node_ids) + (len(servers) if with_log_servers else 0)
+        _, kills = freeze([self.nodes[node_id] for node_id in node_ids], kills_log_servers=with_log_servers)
+        return kills
 
     def switch_on(self, node_ids):
         """Replace the pods. They get new addresses, and the kubelet's growing delay between restarts does not apply."""
