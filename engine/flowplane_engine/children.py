@@ -14,14 +14,14 @@ if TYPE_CHECKING:
 _PR_SET_PDEATHSIG: Final = 1
 
 
-def exit_with_parent() -> Callable[[], None] | None:
+def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM) -> Callable[[], None] | None:
     """Return a `preexec_fn` that makes the child exit whenever this process exits."""
     if not sys.platform.startswith("linux"):
         return None
     parent, prctl = os.getpid(), ctypes.CDLL(None).prctl
 
     def prepare() -> None:
-        prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
+        prctl(_PR_SET_PDEATHSIG, by_signal)
         if os.getppid() != parent:
             os._exit(1)
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.log.client import LogClient, RequestFailed
+from flowplane_engine.log.client import LogAccess, LogClient, RequestFailed
 from flowplane_engine.log.server import USER
 
 if TYPE_CHECKING:
@@ -28,6 +29,7 @@ class ClusterConnection:
 
     def __init__(self, addresses: Sequence[Address], identity: ClusterIdentity) -> None:
         """Try the servers in this order."""
+        self.access: LogAccess | None = None
         self._addresses = addresses
         self._identity = identity
         self._client: LogClient | None = None
@@ -102,6 +104,9 @@ class ClusterConnection:
                 await client.close()
                 reasons.append(f"{address} {error}")
             else:
+                # A child has other descriptors, so it reads the file through this process.
+                file = self._identity.file.replace("self", str(os.getpid()))
+                self.access = LogAccess(f"tls://{address}", self._identity.password, file)
                 logger.info("log_server_connected address=%s", address)
                 return ""
         return "; ".join(reasons)

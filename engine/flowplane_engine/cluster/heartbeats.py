@@ -49,6 +49,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
         max_format: the highest data format that it reads.
         wall_ms: the time of its system clock.
+        has_view: it runs the cluster's view.
     """
 
     node_id: int
@@ -62,6 +63,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     is_short_of_disk: bool = False
     max_format: int = 2
     wall_ms: int = 0
+    has_view: bool = False
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

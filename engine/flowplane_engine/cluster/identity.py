@@ -8,7 +8,6 @@ from __future__ import annotations
 import hmac
 import ipaddress
 import os
-import ssl
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
@@ -16,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from flowplane_engine.log.client import TLS_NAME
+from flowplane_engine.log.client import TLS_NAME, make_tls_context
 
 if TYPE_CHECKING:
     from flowplane_engine.node.layout import Layout
@@ -45,9 +44,7 @@ class ClusterIdentity:
         descriptor = os.memfd_create("cluster-identity", 0)
         os.write(descriptor, _make_certificate(Ed25519PrivateKey.from_private_bytes(derive("key")), hosts))
         self.file = f"/proc/self/fd/{descriptor}"
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self.tls.load_verify_locations(self.file)
-        self.tls.load_cert_chain(self.file)
+        self.tls = make_tls_context(self.file)
 
 
 def _make_certificate(key: Ed25519PrivateKey, hosts: list[str]) -> bytes:

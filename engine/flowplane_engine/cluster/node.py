@@ -25,7 +25,7 @@ from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.clock import EngineClock, read_wall_ms
 from flowplane_engine.node.errors import NotLeader
-from flowplane_engine.node.layout import FORMAT
+from flowplane_engine.node.layout import FORMAT, VIEW_NODE
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.node.problems import Problem
 from flowplane_engine.rpc.http import HttpResponse
@@ -33,6 +33,7 @@ from flowplane_engine.rpc.http import HttpResponse
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from flowplane_engine.log.client import LogAccess
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.management import Query, Routes
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _CALL_TOPIC: Final = "call"
+_VIEW_TOPIC: Final = "view"
 # Each successor in line waits this much longer than the one before it.
 _SUCCESSOR_SECONDS: Final = 0.5
 _CHECK_SECONDS: Final = 2.0
@@ -128,6 +130,18 @@ class ClusterNode(Node):
             raise NotLeader
         return await self._calls.ask(leader.token, _CALL_TOPIC, call, seconds)
 
+    @property
+    def log_access(self) -> LogAccess | None:
+        """See `Node`."""
+        return self._connection.access
+
+    async def ask_view_node(self, content: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        peer = self._peers.alive.get(VIEW_NODE)
+        if peer is None or not peer.has_view:
+            raise NotLeader
+        return await self._calls.ask(peer.token, _VIEW_TOPIC, content, seconds)
+
     async def find_ends(self) -> dict[int, int]:
         """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.
 
@@ -168,6 +182,8 @@ class ClusterNode(Node):
         if self._server is not None:
             self._server.start()
         handlers = {_CALL_TOPIC: self.serve_forwarded, SNAPSHOT_TOPIC: self._copies.serve}
+        if self.serve_view is not None:
+            handlers[_VIEW_TOPIC] = self.serve_view
         try:
             async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
                 with self._explaining_damage():
@@ -223,6 +239,7 @@ class ClusterNode(Node):
             is_short_of_disk=self.capacity.shortage in {Shortage.DISK_LOW, Shortage.DISK_FULL},
             max_format=FORMAT,
             wall_ms=read_wall_ms(),
+            has_view=self.serve_view is not None,
         )
 
     async def _tick(self) -> None:

@@ -1,19 +1,14 @@
-"""Serializes the whole state. A snapshot only speeds up replay: the log's events produce the same state.
-
-Rows are arrays, as events are: new fields come last, with a default. They are packed and read in blocks, so that the
-rows never need much memory beside the state itself.
-"""
+"""Serializes the whole state. A snapshot only speeds up replay: the log's events produce the same state."""
 
 from __future__ import annotations
 
 from collections import deque
-from itertools import chain, islice
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
-
-import msgspec
+from itertools import chain
+from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.reader import restore_process
-from flowplane_engine.core.events import IncidentReason, RemoteSubscribed, Step
+from flowplane_engine.core import snapshot_rows as rows
+from flowplane_engine.core.events import RemoteSubscribed
 from flowplane_engine.core.instances import (
     NO_VARIABLES,
     ConditionSubscription,
@@ -28,7 +23,6 @@ from flowplane_engine.core.instances import (
     Timer,
 )
 from flowplane_engine.core.outbox import Outbox
-from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
 from flowplane_engine.core.state import State
 
 if TYPE_CHECKING:
@@ -37,200 +31,46 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.instances import Wait
 
-_T = TypeVar("_T")
-
-_ROWS_IN_A_BLOCK = 1000
-
-
-class _Row(msgspec.Struct, array_like=True, gc=False, omit_defaults=True):
-    """One line of a table."""
-
-
-class _ProcessRow(_Row):
-    key: int
-    version: int
-    process_id: str
-    xml: bytes
-    element_ids: list[str]
-    resource_name: str = ""
-    start_messages: dict[str, int] = {}
-
-
-class _InstanceRow(_Row):
-    """An element instance. `kept_in` is the scope that keeps it for compensation, or 0 when it is active."""
-
-    key: int
-    parent_key: int
-    process_key: int
-    element: int
-    variables: bytes = NO_VARIABLES
-    position: int = -1
-    entered_children: int = 0
-    arrived_flows: tuple[int, ...] = ()
-    items: list[bytes] | None = None
-    results: list[bytes] = []
-    has_ended: bool = False
-    is_compensating: bool = False
-    correlation_key: str = ""
-    kept_in: int = 0
-
-
-class _JobRow(_Row, tag_field="kind", tag=1):
-    key: int
-    owner_key: int
-    type: str
-    retries: int
-    due: int = 0
-    is_active: bool = False
-    is_blocked: bool = False
-    headers: bytes = b""
-
-
-class _TimerRow(_Row, tag_field="kind", tag=2):
-    key: int
-    owner_key: int
-    element: int
-    due: int
-    interval: str = ""
-    repetitions: int = 0
-
-
-class _MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
-    key: int
-    owner_key: int
-    element: int
-    name: str
-    correlation_key: str
-
-
-class _SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
-    key: int
-    owner_key: int
-    element: int
-    name: str
-
-
-class _IncidentRow(_Row, tag_field="kind", tag=5):
-    key: int
-    owner_key: int
-    reason: IncidentReason
-    message: str
-    step: Step
-    wait_key: int
-
-
-class _PostponedStepRow(_Row, tag_field="kind", tag=6):
-    key: int
-    owner_key: int
-    step: Step
-    due: int
-
-
-class _ConditionSubscriptionRow(_Row, tag_field="kind", tag=7):
-    key: int
-    owner_key: int
-    element: int
-    due: int
-
-
-_SubscriptionRow: TypeAlias = _TimerRow | _MessageSubscriptionRow | _SignalSubscriptionRow | _ConditionSubscriptionRow
-_WaitRow: TypeAlias = _JobRow | _SubscriptionRow | _IncidentRow | _PostponedStepRow
-
-
-class _MessageRow(_Row):
-    key: int
-    name: str
-    correlation_key: str
-    variables: bytes
-    expires_at: int
-    message_id: str
-    received_by: tuple[str, ...]
-
-
-class _PartitionRow(_Row):
-    """The requests to and from another partition."""
-
-    partition: int
-    received: int
-    sent: int
-    pending: list[PartitionRequest]
-
-
-class _Tables(_Row):
-    """The state. Each table is a list of blocks."""
-
-    partition: int
-    last_key: int
-    now: int
-    started_by_hour: dict[int, int]
-    processes: list[bytes]
-    instances: list[bytes]
-    waits: list[bytes]
-    messages: list[bytes]
-    other_partitions: list[_PartitionRow] = []
-    remote_subscriptions: list[bytes] = []
-    format: int = 1
-    resources: list[AddResource] = []
-
-
-_encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(_Tables).decode
-_processes = msgspec.msgpack.Decoder(list[_ProcessRow])
-_instances = msgspec.msgpack.Decoder(list[_InstanceRow])
-_waits = msgspec.msgpack.Decoder(list[_WaitRow])
-_messages = msgspec.msgpack.Decoder(list[_MessageRow])
-_remote_subscriptions = msgspec.msgpack.Decoder(list[Subscribe])
-
-
-def _pack(rows: Iterable[object]) -> list[bytes]:
-    remaining = iter(rows)
-    blocks = []
-    while block := list(islice(remaining, _ROWS_IN_A_BLOCK)):
-        blocks.append(_encode(block))
-    return blocks
-
-
-def _unpack(blocks: list[bytes], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
-    """Yield the rows of a table, consuming it."""
-    blocks.reverse()
-    while blocks:
-        yield from decoder.decode(blocks.pop())
-
 
 # Save -----------------------------------------------------------------------------------------------------------------
 
 
 def save_state(state: State) -> bytes:
     """Return the state as bytes."""
-    return _encode(
-        _Tables(
+    return rows.encode(
+        rows.Tables(
             state.partition,
             state.last_key,
             state.now,
             state.started_by_hour,
             # Their files are large.
-            [
-                _encode([_ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)])
-                for p in state.processes.values()
-            ],
-            _pack(chain.from_iterable(_instance_rows(state, instance) for instance in state.instances.values())),
-            _pack(map(_wait_row, state.waits.values())),
-            _pack(
-                _MessageRow(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id, m.received_by)
+            rows.pack(
+                (
+                    rows.ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)
+                    for p in state.processes.values()
+                ),
+                rows_in_a_block=1,
+            ),
+            rows.pack(chain.from_iterable(_instance_rows(state, instance) for instance in state.instances.values())),
+            rows.pack(map(_wait_row, state.waits.values())),
+            rows.pack(
+                rows.MessageRow(
+                    m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id, m.received_by
+                )
                 for m in state.messages.values()
             ),
             [
-                _PartitionRow(other, state.received[other], outbox.sent, list(outbox.pending))
+                rows.PartitionRow(other, state.received[other], outbox.sent, list(outbox.pending))
                 for other, outbox in state.outboxes.items()
             ],
-            _pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
+            rows.pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
             state.format,
             list(state.resources.by_key.values()),
         )
     )
 
 
-def _instance_rows(state: State, instance: ElementInstance) -> Iterator[_InstanceRow]:
+def _instance_rows(state: State, instance: ElementInstance) -> Iterator[rows.InstanceRow]:
     """Yield an instance and what is kept in it; a definition has no row."""
     if instance.key not in state.processes:
         yield _instance_row(instance)
@@ -238,15 +78,15 @@ def _instance_rows(state: State, instance: ElementInstance) -> Iterator[_Instanc
             yield from _kept_rows(instance)
 
 
-def _kept_rows(scope: ElementInstance) -> Iterator[_InstanceRow]:
+def _kept_rows(scope: ElementInstance) -> Iterator[rows.InstanceRow]:
     for kept in scope.kept.values():
         yield _instance_row(kept, scope.key)
         yield from _kept_rows(kept)
 
 
-def _instance_row(instance: ElementInstance, kept_in: int = 0) -> _InstanceRow:
+def _instance_row(instance: ElementInstance, kept_in: int = 0) -> rows.InstanceRow:
     loop = instance.loop
-    return _InstanceRow(
+    return rows.InstanceRow(
         instance.key,
         instance.parent.key if instance.parent is not None else 0,
         instance.element.process.key,
@@ -264,25 +104,25 @@ def _instance_row(instance: ElementInstance, kept_in: int = 0) -> _InstanceRow:
     )
 
 
-def _wait_row(wait: Wait) -> _WaitRow:
+def _wait_row(wait: Wait) -> rows.WaitRow:
     key, owner_key = wait.key, wait.owner.key
     match wait:
         case Job():
-            return _JobRow(
+            return rows.JobRow(
                 key, owner_key, wait.type, wait.retries, wait.due, wait.is_active, wait.is_blocked, wait.own_headers
             )
         case Timer():
-            return _TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
+            return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
         case MessageSubscription():
-            return _MessageSubscriptionRow(key, owner_key, wait.element.index, wait.name, wait.correlation_key)
+            return rows.MessageSubscriptionRow(key, owner_key, wait.element.index, wait.name, wait.correlation_key)
         case SignalSubscription():
-            return _SignalSubscriptionRow(key, owner_key, wait.element.index, wait.name)
+            return rows.SignalSubscriptionRow(key, owner_key, wait.element.index, wait.name)
         case Incident():
-            return _IncidentRow(key, owner_key, wait.reason, wait.message, wait.step, wait.wait_key)
+            return rows.IncidentRow(key, owner_key, wait.reason, wait.message, wait.step, wait.wait_key)
         case PostponedStep():
-            return _PostponedStepRow(key, owner_key, wait.step, wait.due)
+            return rows.PostponedStepRow(key, owner_key, wait.step, wait.due)
         case ConditionSubscription():
-            return _ConditionSubscriptionRow(key, owner_key, wait.element.index, wait.due)
+            return rows.ConditionSubscriptionRow(key, owner_key, wait.element.index, wait.due)
 
 
 # Load -----------------------------------------------------------------------------------------------------------------
@@ -290,7 +130,7 @@ def _wait_row(wait: Wait) -> _WaitRow:
 
 def load_state(data: bytes) -> State:
     """Return the state that was saved."""
-    tables = _decode(data)
+    tables = rows.read_tables(data)
     state = State(tables.partition, len(tables.other_partitions) + 1)
     state.format = tables.format
     for resource in tables.resources:
@@ -298,20 +138,20 @@ def load_state(data: bytes) -> State:
     for other in tables.other_partitions:
         state.received[other.partition] = other.received
         state.outboxes[other.partition] = Outbox(other.sent, deque(other.pending))
-    for remote in _unpack(tables.remote_subscriptions, _remote_subscriptions):
+    for remote in rows.unpack(tables.remote_subscriptions, rows.REMOTE_SUBSCRIPTIONS):
         state.apply(RemoteSubscribed(remote))
-    for process in _unpack(tables.processes, _processes):
+    for process in rows.unpack(tables.processes, rows.PROCESSES):
         state.add_process(
             restore_process(process.xml, process.process_id, process.element_ids, process.key, process.version),
             process.resource_name,
             process.start_messages,
         )
-    _load_instances(state, _unpack(tables.instances, _instances))
-    for row in _unpack(tables.waits, _waits):
+    _load_instances(state, rows.unpack(tables.instances, rows.INSTANCES))
+    for row in rows.unpack(tables.waits, rows.WAITS):
         wait = _load_wait(state, row)
         state.waits[wait.key] = wait
         wait.owner.waits += (wait,)
-    for m in _unpack(tables.messages, _messages):
+    for m in rows.unpack(tables.messages, rows.MESSAGES):
         message = Message(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
         message.received_by = m.received_by
         state.messages[m.key] = message
@@ -320,10 +160,10 @@ def load_state(data: bytes) -> State:
     return state
 
 
-def _load_instances(state: State, rows: Iterable[_InstanceRow]) -> None:
+def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
     """Build the instance tree. Each row comes after its parent's row."""
     kept: dict[int, ElementInstance] = {}
-    for row in rows:
+    for row in table:
         parent = state.instances[row.parent_key] if row.parent_key and not row.kept_in else None
         instance = ElementInstance(row.key, _element(state, row.process_key, row.element), parent)
         if row.variables != NO_VARIABLES:
@@ -344,30 +184,30 @@ def _load_instances(state: State, rows: Iterable[_InstanceRow]) -> None:
                 parent.link_child(instance)
 
 
-def _load_wait(state: State, row: _WaitRow) -> Wait:
+def _load_wait(state: State, row: rows.WaitRow) -> Wait:
     owner = state.instances[row.owner_key]
     match row:
-        case _JobRow():
+        case rows.JobRow():
             job = Job(row.key, owner, row.type, row.retries, row.headers)
             job.is_active, job.is_blocked, job.due = row.is_active, row.is_blocked, row.due
             return job
-        case _TimerRow():
+        case rows.TimerRow():
             element = _element(state, owner.element.process.key, row.element)
             timer = Timer(row.key, owner, element, row.interval, row.repetitions)
             timer.due = row.due
             return timer
-        case _MessageSubscriptionRow():
+        case rows.MessageSubscriptionRow():
             element = _element(state, owner.element.process.key, row.element)
             return MessageSubscription(row.key, owner, element, row.name, row.correlation_key)
-        case _SignalSubscriptionRow():
+        case rows.SignalSubscriptionRow():
             return SignalSubscription(row.key, owner, _element(state, owner.element.process.key, row.element), row.name)
-        case _IncidentRow():
+        case rows.IncidentRow():
             return Incident(row.key, owner, row.reason, row.message, row.step, row.wait_key)
-        case _PostponedStepRow():
+        case rows.PostponedStepRow():
             step = PostponedStep(row.key, owner, row.step)
             step.due = row.due
             return step
-        case _ConditionSubscriptionRow():
+        case rows.ConditionSubscriptionRow():
             condition = ConditionSubscription(row.key, owner, _element(state, owner.element.process.key, row.element))
             condition.due = row.due
             return condition

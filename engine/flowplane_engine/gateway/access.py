@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from joserfc import jwt
 from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, MissingClaimError
@@ -20,6 +20,8 @@ MAX_TOKEN_CHARACTERS = 8192
 MAX_CACHED_TOKENS = 1000
 # How far this host's clock may be behind the issuer's. It does not make an expired token valid.
 CLOCK_TOLERANCE_SECONDS = 600
+# A token for the audience with this suffix opens only the view. Releases without a view refuse it.
+VIEW_SUFFIX = "/view"
 
 _MISSING = "This engine needs an access token, in the header `authorization: Bearer TOKEN`."
 _NOT_SIGNED = "The access token is not signed with a key that this engine accepts."
@@ -28,6 +30,13 @@ _WRONG_CLAIMS = {
     "aud": "The access token is for another engine, or was revoked.",
     "iss": "This engine accepts no access tokens of that issuer.",
 }
+
+
+class _Grant(NamedTuple):
+    """What a token allows until it expires: these scopes of the view, or with None everything."""
+
+    expiry: float
+    scopes: frozenset[str] | None
 
 
 class TokenVerifier:
@@ -46,9 +55,10 @@ class TokenVerifier:
         """
         if not audience:
             raise ValueError("Token keys need an audience. Without one, tokens for other engines would be accepted.")
+        self._audience = audience
         self._claims = jwt.JWTClaimsRegistry(
             leeway=CLOCK_TOLERANCE_SECONDS,
-            aud={"essential": True, "value": audience},
+            aud={"essential": True, "values": [audience, audience + VIEW_SUFFIX]},
             exp={"essential": True},
         )
         self._key_file = TokenKeyFile(key_file)
@@ -65,6 +75,11 @@ class TokenVerifier:
         Raises:
             RpcError: UNAUTHENTICATED, upon which clients ask for a new token.
         """
+        if self.read_scopes(header) is not None:
+            raise _refusal("The access token opens only the view of this engine.")
+
+    def read_scopes(self, header: str) -> frozenset[str] | None:
+        """Return the scopes of a token for the view, or None for one that allows everything. Raises as `authorize`."""
         scheme, _, token = header.partition(" ")
         if scheme.lower() != "bearer" or not token:
             raise _refusal(_MISSING)
@@ -72,20 +87,21 @@ class TokenVerifier:
         if keys is not self._keys:
             self._use(keys)
         now = time.time()
-        if self._expiries.get(token, 0.0) <= now:
-            self._expiries.pop(token, None)
-            expiry = self._check(token)
-            if expiry <= now:
+        grant = self._grants.get(token)
+        if grant is None or grant.expiry <= now:
+            self._grants.pop(token, None)
+            grant = self._check(token)
+            if grant.expiry <= now:
                 raise _refusal(_EXPIRED)
-            self._remember(token, expiry)
+            self._remember(token, grant)
+        return grant.scopes
 
     def _use(self, keys: TokenKeys) -> None:
         self._keys = keys
-        # When each token that was accepted with these keys expires.
-        self._expiries: dict[str, float] = {}
+        # The tokens that were accepted with these keys.
+        self._grants: dict[str, _Grant] = {}
 
-    def _check(self, token: str) -> float:
-        """Return when a token expires."""
+    def _check(self, token: str) -> _Grant:
         if len(token) > MAX_TOKEN_CHARACTERS:
             raise _refusal(f"The access token has more than {MAX_TOKEN_CHARACTERS} characters.")
         try:
@@ -94,7 +110,9 @@ class TokenVerifier:
             # The library treats an empty list of accepted values as no restriction.
             if self._keys.issuers is not None and claims.get("iss") not in self._keys.issuers:
                 raise InvalidClaimError("iss")
-            return float(claims["exp"])
+            audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
+            scopes = None if self._audience in audiences else frozenset(str(claims.get("scope", "")).split())
+            return _Grant(float(claims["exp"]), scopes)
         except ExpiredTokenError:
             raise _refusal(_EXPIRED) from None
         except (InvalidClaimError, MissingClaimError) as error:
@@ -102,10 +120,10 @@ class TokenVerifier:
         except (JoseError, ValueError, TypeError, OverflowError, RecursionError):
             raise _refusal(_NOT_SIGNED) from None
 
-    def _remember(self, token: str, expiry: float) -> None:
-        if len(self._expiries) >= MAX_CACHED_TOKENS:
-            del self._expiries[next(iter(self._expiries))]
-        self._expiries[token] = expiry
+    def _remember(self, token: str, grant: _Grant) -> None:
+        if len(self._grants) >= MAX_CACHED_TOKENS:
+            del self._grants[next(iter(self._grants))]
+        self._grants[token] = grant
 
 
 def _refusal(message: str) -> RpcError:

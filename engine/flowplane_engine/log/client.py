@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
+import ssl
 import sys
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Self
 
 # nats-py needs aiohttp for websockets only. Not loading it saves 10 MB in every node.
@@ -21,7 +23,6 @@ finally:
         del sys.modules["aiohttp"]
 
 if TYPE_CHECKING:
-    import ssl
     from collections.abc import Awaitable, Callable
 
     from nats.aio.msg import Msg
@@ -40,6 +41,23 @@ class RequestFailed(Exception):
     def __init__(self, reason: str, code: int = 0) -> None:
         super().__init__(f"{reason} (code {code})" if code else reason)
         self.code = code
+
+
+@dataclass(frozen=True, slots=True)
+class LogAccess:
+    """What another process of this node needs to connect. In a cluster, `identity_file` has the certificate."""
+
+    address: str
+    password: str = field(repr=False)
+    identity_file: str = ""
+
+
+def make_tls_context(identity_file: str) -> ssl.SSLContext:
+    """Return a context that presents the certificate in this file, and trusts no other."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(identity_file)
+    context.load_cert_chain(identity_file)
+    return context
 
 
 class LogClient:

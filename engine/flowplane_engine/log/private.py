@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from flowplane_engine.log.client import LogClient, RequestFailed
+from flowplane_engine.log.client import LogAccess, LogClient, RequestFailed
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.log.server import SYSTEM_USER, USER, check_durability
 from flowplane_engine.log.stream import Log
@@ -22,6 +22,7 @@ class PrivateLogs:
     def __init__(self, server: PrivateLogServer, last_positions: Mapping[int, int]) -> None:
         """Use the streams of these partitions. Each has had a record at its position, as far as is known."""
         self.logs = {partition: Log(self, partition, position) for partition, position in last_positions.items()}
+        self.access: LogAccess | None = None
         self._server = server
         self._new = {partition for partition, position in last_positions.items() if not position}
         self._is_intact = False
@@ -78,7 +79,7 @@ class PrivateLogs:
                 except BaseException:
                     await client.close()
                     raise
-                self._client = client
+                self._client, self.access = client, LogAccess(address, self._server.password)
                 if self._is_intact:
                     self.confirm_intact()
             return self._client

@@ -33,9 +33,14 @@ class DataDisk:
         return found.f_bavail * found.f_frsize
 
     @property
+    def spare_bytes(self) -> int:
+        """Return the free bytes beyond the reserve and the next snapshots."""
+        return self.free_bytes - self._reserve_bytes - self.snapshot_bytes.total()
+
+    @property
     def is_low(self) -> bool:
         """Return whether so little space is left that the data must not grow."""
-        return self.free_bytes < self._reserve_bytes + self.snapshot_bytes.total()
+        return self.spare_bytes < 0
 
     @property
     def is_full(self) -> bool:

@@ -24,6 +24,7 @@ GAUGES = {
     "snapshot_position": "Last record that a snapshot covers, summed over partitions",
     "log_bytes": "Size of the log",
     "unarchived_records": "Records that still have to be archived",
+    "unviewed_records": "Records that this node's view has not stored yet",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock; negative if behind",

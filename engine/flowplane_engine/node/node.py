@@ -20,6 +20,7 @@ from flowplane_engine.node.records import UnknownRecord
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
+    from flowplane_engine.log.client import LogAccess
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.clock import EngineClock
     from flowplane_engine.node.folder import DataFolder
@@ -45,6 +46,7 @@ class Node(ABC):
     Attributes:
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
+        serve_view: answers what another node asks of this node's view.
     """
 
     def __init__(
@@ -58,6 +60,7 @@ class Node(ABC):
         self.ready_jobs = ReadyJobs(replicas)
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
         self._folder = folder
         self._is_stopping = False
 
@@ -108,6 +111,17 @@ class Node(ABC):
         self.ready_jobs.end_waits()
         for replica in self.replicas.values():
             replica.partition.jobs.end_waits()
+
+    # For the view -----------------------------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def log_access(self) -> LogAccess | None:
+        """How this node last reached the logs."""
+
+    async def ask_view_node(self, content: bytes, seconds: float) -> bytes:
+        """Have `serve_view` of the node with the view answer. Raises as `forward`."""
+        raise NotLeader
 
     # For the control plane --------------------------------------------------------------------------------------------
 

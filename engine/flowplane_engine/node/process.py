@@ -18,12 +18,13 @@ from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.single import SingleNode
 from flowplane_engine.node.status import NodeStatus
 from flowplane_engine.node.versions import DataVersions
+from flowplane_engine.node.view_host import ViewHost
 from flowplane_engine.rest import RestService
+from flowplane_engine.rest.view import ViewRoutes
 from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
+    from flowplane_engine.gateway.access import TokenVerifier
     from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.node import Node
@@ -47,9 +48,15 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     writer = BackupWriter(node, versions, settings.store, writes_points=bool(settings.archive_interval_seconds))
     backups = BackupRoutes(node, writer, versions, settings)
     archiver = Archiver(node, writer, settings.archive_interval_seconds)
-    management = ManagementServer({**NodeStatus(node, versions, archiver).routes, **backups.routes, **node.routes})
-    handlers, authorize = node_handlers(node), _make_token_check(settings)
-    server = RpcServer(methods(handlers, node, authorize), RestService(handlers, node, authorize).route)
+    verifier, handlers = _make_verifier(settings), node_handlers(node)
+    authorize = verifier.authorize if verifier else None
+    view = ViewHost(node, settings, versions.current, RestService(handlers, node).route)
+    handlers = view.sightings.watch(handlers) if settings.has_view else handlers
+    status = NodeStatus(node, versions, archiver, view)
+    management = ManagementServer({**status.routes, **backups.routes, **node.routes})
+    rest = RestService(handlers, node, authorize)
+    http = ViewRoutes(view, verifier.read_scopes if verifier else None, otherwise=rest.route)
+    server = RpcServer(methods(handlers, node, authorize), http.route)
     certificate = _read_certificate(settings)
     await management.start(settings.management)
     if not settings.shares_port:
@@ -58,6 +65,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     stopped = _watch_for_end(running)
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
+    viewing = asyncio.create_task(view.run())
     try:
         # Connections to a shared port must go to the nodes that can answer them.
         while settings.shares_port and not server.port and not stopped.is_set():
@@ -69,6 +77,8 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         releasing.cancel()
         node.end_job_waits()
         await server.stop(_GRACE_SECONDS)
+        viewing.cancel()
+        await asyncio.wait([viewing])
         backups.cancel()
         await archiver.stop()
         node.stop()
@@ -132,7 +142,7 @@ def _read_certificate(settings: Settings) -> CertificateFiles | None:
         raise CannotRun(Problem.INVALID_SETTING, f"The TLS certificate cannot be used: {error}") from error
 
 
-def _make_token_check(settings: Settings) -> Callable[[str], None] | None:
+def _make_verifier(settings: Settings) -> TokenVerifier | None:
     """Return the access token check, or None if authentication is off."""
     if settings.token_keys is None:
         return None
@@ -141,6 +151,6 @@ def _make_token_check(settings: Settings) -> Callable[[str], None] | None:
     from flowplane_engine.gateway.token_keys import InvalidKeyFile  # noqa: PLC0415
 
     try:
-        return TokenVerifier(settings.token_keys, settings.audience).authorize
+        return TokenVerifier(settings.token_keys, settings.audience)
     except InvalidKeyFile as error:
         raise CannotRun(Problem.INVALID_SETTING, str(error)) from error

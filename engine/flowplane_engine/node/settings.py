@@ -67,6 +67,8 @@ class Settings:
     audience: str
     disk_reserve_bytes: int
     memory_limit_bytes: int
+    has_view: bool
+    view_disk_bytes: int
     store: StoreSettings | None
     archive_interval_seconds: int
     origin: Origin | None
@@ -115,6 +117,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
     add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
+    add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
+    add("view-disk", "MEGABYTES", "how large its history may grow (%(default)s)", type=_parse_megabytes, default="1024")
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", "the bucket in that store")
@@ -157,6 +161,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         audience=args.audience or "",
         disk_reserve_bytes=args.disk_reserve,
         memory_limit_bytes=args.memory_limit or 0,
+        has_view=args.view,
+        view_disk_bytes=args.view_disk,
         store=_read_store(parser, args, environment),
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),

@@ -16,6 +16,7 @@ from flowplane_engine.node.problems import Problem
 from flowplane_engine.node.replica import Replica, loading
 
 if TYPE_CHECKING:
+    from flowplane_engine.log.client import LogAccess
     from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.folder import DataFolder
@@ -45,6 +46,11 @@ class SingleNode(Node):
     def problem(self) -> str:
         """See `Node`."""
         return self._problem.code if self._problem else ""
+
+    @property
+    def log_access(self) -> LogAccess | None:
+        """See `Node`."""
+        return self._logs.access
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""

@@ -48,7 +48,7 @@ class SnapshotFolder:
     def __init__(self, path: Path, find_format: Callable[[], int] = lambda: 1) -> None:
         """Use this folder; it is created with the first snapshot. `find_format` gives the format of the node's data."""
         self._find_format = find_format
-        self._path = path
+        self.path = path
         self._damaged: list[int] = []
         for left in path.glob("*.new"):
             left.unlink()
@@ -56,8 +56,7 @@ class SnapshotFolder:
     @property
     def positions(self) -> list[int]:
         """The positions of all snapshots, the newest first."""
-        names = (file.stem for file in self._path.glob("*.snapshot"))
-        return sorted((int(name) for name in names if name.isdecimal()), reverse=True)
+        return sorted(list_snapshots(self.path), reverse=True)
 
     @property
     def covered_position(self) -> int:
@@ -89,8 +88,8 @@ class SnapshotFolder:
 
     def write(self, position: int, state: bytes) -> None:
         """Write a snapshot file. It is not used until `publish` renames it."""
-        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
+        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if shutil.disk_usage(self.path).free < len(state) + FULL_BYTES:
             # An attempt would use up the space that the log needs.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         header = _HEADER.pack(_MAGIC, self._find_format(), position)
@@ -130,10 +129,15 @@ class SnapshotFolder:
         return self._file(position).stat().st_size
 
     def _file(self, position: int) -> Path:
-        return self._path / f"{position:020}.snapshot"
+        return self.path / f"{position:020}.snapshot"
 
     def _new_file(self, position: int) -> Path:
-        return self._path / f"{position:020}.new"
+        return self.path / f"{position:020}.new"
+
+
+def list_snapshots(folder: Path) -> dict[int, Path]:
+    """Return the snapshot files in a folder, by their positions."""
+    return {int(file.stem): file for file in folder.glob("*.snapshot") if file.stem.isdecimal()}
 
 
 def read_snapshot(file: Path, position: int) -> Snapshot:
@@ -142,7 +146,12 @@ def read_snapshot(file: Path, position: int) -> Snapshot:
 
 
 def parse_snapshot(whole: memoryview, position: int, name: str) -> Snapshot:
-    """Return the snapshot in a file's content.
+    """Return the snapshot in a file's content. Raises as `check_snapshot`."""
+    return Snapshot(position, bytes(check_snapshot(whole, position, name)))
+
+
+def check_snapshot(whole: memoryview, position: int, name: str) -> memoryview:
+    """Return the state in a file's content, without copying it.
 
     Raises:
         SnapshotDamaged: it is something else.
@@ -156,4 +165,4 @@ def parse_snapshot(whole: memoryview, position: int, name: str) -> Snapshot:
         raise SnapshotDamaged("no snapshot of this position")
     if written_format > FORMAT:
         raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {name}.")
-    return Snapshot(position, bytes(content[_HEADER.size :]))
+    return content[_HEADER.size :]

@@ -23,6 +23,8 @@ logger = logging.getLogger(__name__)
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
 # How much log may wait for the archive. Each partition has an equal share. Beyond this, the archive gets a gap.
 MAX_UNARCHIVED_BYTES: Final = 512 * 1024 * 1024
+# The same for the view, which then continues from a snapshot.
+MAX_UNVIEWED_BYTES: Final = 128 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
 _LOW_DISK_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
@@ -39,6 +41,7 @@ class Snapshotting:
         archived_position: the last record that is known to be in the backup store.
         waits_for_archive: the log after that record is kept.
         is_peer_short_of_disk: another log server has no room for that.
+        viewed_position: the last record that this node's view has stored; None without a view.
     """
 
     def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
@@ -46,6 +49,7 @@ class Snapshotting:
         self.archived_position = 0
         self.waits_for_archive = False
         self.is_peer_short_of_disk = False
+        self.viewed_position: int | None = None
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
@@ -62,17 +66,19 @@ class Snapshotting:
 
     @property
     def unneeded_position(self) -> int:
-        """The position up to which neither this node nor the archive needs the log. Serving comes before archiving."""
+        """The position up to which this node, its view and the archive do not need the log. Serving comes first."""
         covered = self._snapshots.covered_position
-        if covered > self.archived_position and not (self.waits_for_archive and self._has_room_to_wait):
+        if self.viewed_position is not None and self._has_room_for(MAX_UNVIEWED_BYTES):
+            covered = min(covered, self.viewed_position)
+        waits = self.waits_for_archive and self._has_room_for(MAX_UNARCHIVED_BYTES)
+        if covered > self.archived_position and not waits:
             return covered
         # The last archived record shows that the log continues the archive.
         return min(covered, max(self.archived_position - 1, 0))
 
-    @property
-    def _has_room_to_wait(self) -> bool:
+    def _has_room_for(self, log_bytes: int) -> bool:
         # Archiving needs room for a copy.
-        limit = min(MAX_UNARCHIVED_BYTES, self._disk.free_bytes // 2) // max(len(self._disk.snapshot_bytes), 1)
+        limit = min(log_bytes, self._disk.free_bytes // 2) // max(len(self._disk.snapshot_bytes), 1)
         return self._log.size <= limit and not self._disk.is_low and not self.is_peer_short_of_disk
 
     def record_archived(self, position: int) -> None:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.versions import DataVersions
+    from flowplane_engine.node.view_host import ViewHost
 
 _SUMMED: Final = ("position", "snapshot_position", "log_bytes")
 
@@ -24,10 +25,11 @@ _SUMMED: Final = ("position", "snapshot_position", "log_bytes")
 class NodeStatus:
     """The status routes of the management interface."""
 
-    def __init__(self, node: Node, versions: DataVersions, archiver: Archiver) -> None:
+    def __init__(self, node: Node, versions: DataVersions, archiver: Archiver, view: ViewHost) -> None:
         self._node = node
         self._versions = versions
         self._archiver = archiver
+        self._view = view
 
     @property
     def routes(self) -> Routes:
@@ -79,6 +81,7 @@ class NodeStatus:
             "clock_ahead_ms": node.clock.ahead_ms,
             "keeps_previous": self._versions.keeps_previous,
             **self._archiver.describe(),
+            **self._view.describe(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

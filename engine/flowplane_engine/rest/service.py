@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.rest.request import RestRoutes
     from flowplane_engine.rpc.http import HttpHead, Responder
+
+_T = TypeVar("_T")
 
 ROUTES: Final[RestRoutes] = {
     **cluster.ROUTES,
@@ -83,22 +85,12 @@ class RestService:
             raise HttpError(HTTPStatus.NOT_FOUND, f"This address speaks gRPC, and REST below {_PREFIX}/.")
         path = path.removeprefix(_PREFIX)
         if path != _PROBE:
-            self._check_access(head)
+            check_access(head, self._authorize)
         route, key = _find_route("GET" if head.method == "HEAD" else head.method, path)
         for parameter in query.split("&"):
             if (name := parameter.partition("=")[0]) not in _ACCEPTED_PARAMETERS:
                 raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
         return partial(self._respond, route, key, head)
-
-    def _check_access(self, head: HttpHead) -> None:
-        if self._authorize is not None:
-            try:
-                self._authorize(head.authorization)
-            except RpcError as error:
-                raise _to_http_error(error.status, error.message) from None
-        elif head.origin:
-            # Otherwise any web page that a developer opens could deploy to the engine on their laptop.
-            raise HttpError(HTTPStatus.FORBIDDEN, "An engine without access tokens takes no requests from web pages.")
 
     async def _respond(self, route: str, key: int, head: HttpHead, content: bytes) -> HttpResponse:
         try:
@@ -113,12 +105,26 @@ class RestService:
             return _to_http_error(status, message).describe(head.target)
 
 
+def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:
+    """Return what `authorize` makes of a request's token, or raise `HttpError`."""
+    if authorize is not None:
+        try:
+            return authorize(head.authorization)
+        except RpcError as error:
+            raise _to_http_error(error.status, error.message) from None
+    if head.origin:
+        # Otherwise any web page that a developer opens could deploy to the engine on their laptop.
+        raise HttpError(HTTPStatus.FORBIDDEN, "An engine without access tokens takes no requests from web pages.")
+    return None
+
+
 def _find_route(method: str, path: str) -> tuple[str, int]:
     """Return the route of a path, and the key in it."""
     pattern, key = _match_path(path)
     if not pattern:
         # A 404 would tell the client that the process instance or variable that it asks for does not exist.
         detail = f"This engine has no {method} {_PREFIX}{path[:200]}. It has commands, user tasks and forms."
+        detail += " Its view, below /view/v1, lists instances, incidents, jobs and variables."
         raise _to_http_error(RpcStatus.UNIMPLEMENTED, detail)
     if method not in _METHODS[pattern]:
         allowed = ", ".join(_METHODS[pattern])

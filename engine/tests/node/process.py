@@ -20,6 +20,8 @@ from tests.bpmn.build import end, process, service_task, start
 
 ROOT = Path(__file__).parents[2]
 ONE_TASK = process(start(), service_task("pay"), end())
+# A view would cost each test a further process. `--view yes` overrides this.
+NO_VIEW = {"FLOWPLANE_ENGINE_VIEW": "no"}
 
 
 def run_command(*options):
@@ -108,7 +110,7 @@ class NodeProcess(NodeQueries):
         command += ["--management", f"unix:{self.socket}", *self.options]
         with self._errors.open("ab") as errors:
             self.process = subprocess.Popen(
-                [*self._wrapper, *command], cwd=ROOT, stderr=errors, env=os.environ | self.environment
+                [*self._wrapper, *command], cwd=ROOT, stderr=errors, env=os.environ | NO_VIEW | self.environment
             )
         self.channel = self.connect()
         self.gateway = gateway_pb2_grpc.GatewayStub(self.channel)

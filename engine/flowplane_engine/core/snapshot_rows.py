@@ -1,0 +1,196 @@
+"""The layout of a snapshot.
+
+Rows are arrays, as events are: new fields come last, with a default. They are packed and read in blocks, so that the
+rows never need much memory beside the state itself.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
+
+import msgspec
+
+from flowplane_engine.core.events import IncidentReason, Step
+from flowplane_engine.core.instances import NO_VARIABLES
+from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+_T = TypeVar("_T")
+
+_ROWS_IN_A_BLOCK = 1000
+
+
+class _Row(msgspec.Struct, array_like=True, gc=False, omit_defaults=True):
+    """One line of a table."""
+
+
+class ProcessRow(_Row):
+    """A version of a process."""
+
+    key: int
+    version: int
+    process_id: str
+    xml: bytes
+    element_ids: list[str]
+    resource_name: str = ""
+    start_messages: dict[str, int] = {}
+
+
+class InstanceRow(_Row):
+    """An element instance. `kept_in` is the scope that keeps it for compensation, or 0 when it is active."""
+
+    key: int
+    parent_key: int
+    process_key: int
+    element: int
+    variables: bytes = NO_VARIABLES
+    position: int = -1
+    entered_children: int = 0
+    arrived_flows: tuple[int, ...] = ()
+    items: list[bytes] | None = None
+    results: list[bytes] = []
+    has_ended: bool = False
+    is_compensating: bool = False
+    correlation_key: str = ""
+    kept_in: int = 0
+
+
+class JobRow(_Row, tag_field="kind", tag=1):
+    """A job."""
+
+    key: int
+    owner_key: int
+    type: str
+    retries: int
+    due: int = 0
+    is_active: bool = False
+    is_blocked: bool = False
+    headers: bytes = b""
+
+
+class TimerRow(_Row, tag_field="kind", tag=2):
+    """A timer."""
+
+    key: int
+    owner_key: int
+    element: int
+    due: int
+    interval: str = ""
+    repetitions: int = 0
+
+
+class MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
+    """A wait for a message."""
+
+    key: int
+    owner_key: int
+    element: int
+    name: str
+    correlation_key: str
+
+
+class SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
+    """A wait for a signal."""
+
+    key: int
+    owner_key: int
+    element: int
+    name: str
+
+
+class IncidentRow(_Row, tag_field="kind", tag=5):
+    """An open incident."""
+
+    key: int
+    owner_key: int
+    reason: IncidentReason
+    message: str
+    step: Step
+    wait_key: int
+
+
+class PostponedStepRow(_Row, tag_field="kind", tag=6):
+    """A step that runs later."""
+
+    key: int
+    owner_key: int
+    step: Step
+    due: int
+
+
+class ConditionSubscriptionRow(_Row, tag_field="kind", tag=7):
+    """A wait for a condition."""
+
+    key: int
+    owner_key: int
+    element: int
+    due: int
+
+
+SubscriptionRow: TypeAlias = TimerRow | MessageSubscriptionRow | SignalSubscriptionRow | ConditionSubscriptionRow
+WaitRow: TypeAlias = JobRow | SubscriptionRow | IncidentRow | PostponedStepRow
+
+
+class MessageRow(_Row):
+    """A buffered message."""
+
+    key: int
+    name: str
+    correlation_key: str
+    variables: bytes
+    expires_at: int
+    message_id: str
+    received_by: tuple[str, ...]
+
+
+class PartitionRow(_Row):
+    """The requests to and from another partition."""
+
+    partition: int
+    received: int
+    sent: int
+    pending: list[PartitionRequest]
+
+
+class Tables(_Row):
+    """The state. Each table is a list of blocks, which are read without being copied."""
+
+    partition: int
+    last_key: int
+    now: int
+    started_by_hour: dict[int, int]
+    processes: list[memoryview]
+    instances: list[memoryview]
+    waits: list[memoryview]
+    messages: list[memoryview]
+    other_partitions: list[PartitionRow] = []
+    remote_subscriptions: list[memoryview] = []
+    format: int = 1
+    resources: list[AddResource] = []
+
+
+encode = msgspec.msgpack.Encoder().encode
+read_tables = msgspec.msgpack.Decoder(Tables).decode
+PROCESSES = msgspec.msgpack.Decoder(list[ProcessRow])
+INSTANCES = msgspec.msgpack.Decoder(list[InstanceRow])
+WAITS = msgspec.msgpack.Decoder(list[WaitRow])
+MESSAGES = msgspec.msgpack.Decoder(list[MessageRow])
+REMOTE_SUBSCRIPTIONS = msgspec.msgpack.Decoder(list[Subscribe])
+
+
+def pack(rows: Iterable[object], rows_in_a_block: int = _ROWS_IN_A_BLOCK) -> list[memoryview]:
+    """Return the blocks of a table."""
+    remaining = iter(rows)
+    blocks = []
+    while block := list(islice(remaining, rows_in_a_block)):
+        blocks.append(memoryview(encode(block)))
+    return blocks
+
+
+def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
+    """Yield the rows of a table."""
+    for block in blocks:
+        yield from decoder.decode(block)

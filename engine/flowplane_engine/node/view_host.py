@@ -1,0 +1,203 @@
+"""Runs the view as a child process, tells it how far the logs go, and passes questions on to it.
+
+No command ever waits for the view. If it dies or stops answering, it is started again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.children import exit_with_parent
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.layout import VIEW_NODE
+from flowplane_engine.node.sightings import WorkerSightings
+from flowplane_engine.rpc.http import HttpError, HttpHead
+from flowplane_engine.view import protocol
+from flowplane_engine.view.channel import Channel, ChannelClosed
+from flowplane_engine.view.protocol import Answer, LogRange, Progress, Question, Sightings, Stored
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.node.versions import Origin
+    from flowplane_engine.rpc.http import HttpService
+
+logger = logging.getLogger(__name__)
+
+# Under load the view stores this much of the log in one transaction.
+_REPORT_SECONDS: Final = 0.25
+_IDLE_REPORT_SECONDS: Final = 5.0
+_ANSWER_SECONDS: Final = 10.0
+_SILENCE_SECONDS: Final = 120.0
+_MAX_RESTART_SECONDS: Final = 60.0
+_MAX_QUESTIONS: Final = 32
+
+
+class ViewHost:
+    """The view as this node sees it: its own child, or that of another node."""
+
+    def __init__(self, node: Node, settings: Settings, origin: Origin, commands: HttpService) -> None:
+        """`commands` runs the repairs that the view asks for."""
+        self.sightings = WorkerSightings()
+        self._node = node
+        self._settings = settings
+        self._origin = origin
+        self._commands = commands
+        self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
+        self._channel: Channel | None = None
+        self._is_connected = asyncio.Event()
+        self._is_needed = False
+        self._has_news = asyncio.Event()
+        self._stored = Stored()
+        self._questions = 0
+        if self._is_here:
+            node.serve_view = self._serve_peer
+            for replica in node.replicas.values():
+                replica.listeners.append(lambda _: self._has_news.set())
+
+    def describe(self) -> dict[str, Any]:
+        """Return the view's part of the node's status."""
+        if self._channel is None:
+            state = "off" if not self._is_here else "starting" if self._is_needed else "idle"
+            return {"view": state, "unviewed_records": 0}
+        positions = self._stored.positions
+        behind = sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
+        return {"view": self._stored.state, "unviewed_records": behind}
+
+    async def ask(self, question: Question) -> Answer:
+        """Return the view's answer. Raises `HttpError`."""
+        if not self._settings.has_view:
+            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, "This engine runs without a view (--view no).")
+        try:
+            return await self._send(question)
+        except (NotLeader, Unavailable, ChannelClosed, TimeoutError):
+            where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
+            detail = f"The view{where} does not answer now. The engine is not affected. Try again soon."
+            raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
+
+    async def run(self) -> None:
+        """Keep the view running and informed, until this is cancelled."""
+        if self._settings.has_view:
+            await asyncio.gather(self._report_sightings(), *([self._keep_running()] if self._is_here else []))
+
+    # Requests ---------------------------------------------------------------------------------------------------------
+
+    async def _send(self, request: Question | Sightings) -> Answer:
+        if not self._is_here:
+            return protocol.read_answer(await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1))
+        if self._questions >= _MAX_QUESTIONS:
+            raise Unavailable("The view is busy.")
+        self._questions += 1
+        try:
+            async with asyncio.timeout(_ANSWER_SECONDS):
+                while self._channel is None:
+                    self._is_needed = True
+                    self._has_news.set()
+                    await self._is_connected.wait()
+                request.progress = self._describe_progress()
+                return protocol.read_answer(await self._channel.ask(protocol.encode(request)))
+        except ChannelClosed:
+            self._has_news.set()
+            raise
+        finally:
+            self._questions -= 1
+
+    async def _serve_peer(self, content: bytes) -> bytes:
+        request = protocol.read_request(content)
+        assert not isinstance(request, Progress)
+        try:
+            return protocol.encode(await self._send(request))
+        except (Unavailable, ChannelClosed, TimeoutError):
+            detail = "The view does not answer now. The engine is not affected. Try again soon."
+            return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE"))
+
+    async def _run_command(self, content: bytes) -> bytes:
+        command = protocol.read_command(content)
+        response = await self._commands(HttpHead(command.method, command.path))(command.body)
+        return protocol.encode(Answer(response.status, response.body))
+
+    async def _report_sightings(self) -> None:
+        while True:
+            await asyncio.sleep(protocol.SIGHTING_SECONDS)
+            if workers := self.sightings.take():
+                with suppress(NotLeader, Unavailable, ChannelClosed, TimeoutError):
+                    await self._send(Sightings(workers))
+
+    def _describe_progress(self) -> Progress:
+        node = self._node
+        logs = {
+            it.id: LogRange(it.log.first_position, it.log.last_position, str(it.snapshots.path))
+            for it in node.replicas.values()
+        }
+        is_current = node.is_ready and not node.problem
+        return Progress(node.clock.read_ms(), is_current, logs, node.log_access, node.capacity.disk.spare_bytes)
+
+    # The process ------------------------------------------------------------------------------------------------------
+
+    async def _keep_running(self) -> None:
+        # A cluster that nobody has deployed to has nothing to show, and saves the memory.
+        while not self._is_needed:
+            await self._has_news.wait()
+            self._has_news.clear()
+            self._is_needed |= any(replica.state.processes for replica in self._node.replicas.values())
+        loop, pause = asyncio.get_running_loop(), 0.5
+        while True:
+            started_at = loop.time()
+            try:
+                await self._run_once()
+            except (OSError, ChannelClosed, TimeoutError) as error:
+                logger.error("view_failed reason=%s", type(error).__name__)
+            pause = 0.5 if loop.time() - started_at > _MAX_RESTART_SECONDS else min(2 * pause, _MAX_RESTART_SECONDS)
+            await asyncio.sleep(pause)
+
+    async def _run_once(self) -> None:
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            process = self._launch(theirs)
+            theirs.close()
+            try:
+                async with await Channel.open(ours, self._run_command) as channel:
+                    await self._report_progress(channel)
+            finally:
+                self._channel = None
+                self._is_connected.clear()
+                # Its transactions are safe against this.
+                process.kill()
+                await asyncio.to_thread(process.wait)
+
+    def _launch(self, connection: socket.socket) -> subprocess.Popen[bytes]:
+        # These decide which packages it finds, so it needs the node's.
+        flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
+        settings, origin = self._settings, f"{self._origin.timeline} {self._origin.backup}"
+        arguments = [str(settings.data / protocol.FOLDER), origin, str(settings.view_disk_bytes)]
+        return subprocess.Popen(
+            [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, *arguments],
+            stdin=connection.fileno(),
+            # Ctrl-C is for the node.
+            process_group=0,
+            preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
+        )
+
+    async def _report_progress(self, channel: Channel) -> None:
+        while True:
+            self._has_news.clear()
+            progress = self._describe_progress()
+            async with asyncio.timeout(_SILENCE_SECONDS):
+                self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+            self._channel = channel
+            self._is_connected.set()
+            for replica in self._node.replicas.values():
+                replica.snapshotting.viewed_position = self._stored.positions.get(replica.id)
+            await asyncio.sleep(_REPORT_SECONDS)
+            if progress.is_current and (not self._stored.positions or not self.describe()["unviewed_records"]):
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_IDLE_REPORT_SECONDS):
+                        await self._has_news.wait()

@@ -1,0 +1,47 @@
+"""Passes the requests below /view/v1 on to the view, with the scopes of their tokens."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.rest.service import check_access
+from flowplane_engine.rpc.http import HttpError, HttpResponse
+from flowplane_engine.view.protocol import Question
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.view_host import ViewHost
+    from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
+
+_PREFIX: Final = "/view/v1/"
+
+
+class ViewRoutes:
+    """Serves the view beside another service."""
+
+    def __init__(
+        self, view: ViewHost, read_scopes: Callable[[str], frozenset[str] | None] | None, *, otherwise: HttpService
+    ) -> None:
+        """`read_scopes` checks the authorization header; None allows all."""
+        self._view = view
+        self._read_scopes = read_scopes
+        self._otherwise = otherwise
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        if not head.target.startswith(_PREFIX):
+            return self._otherwise(head)
+        return partial(self._respond, head, check_access(head, self._read_scopes))
+
+    async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
+        method = "GET" if head.method == "HEAD" else head.method
+        try:
+            answer = await self._view.ask(Question(method, head.target.removeprefix(_PREFIX), body, scopes))
+        except HttpError as error:
+            return error.describe(head.target)
+        if answer.detail:
+            return HttpError(HTTPStatus(answer.status), answer.detail, title=answer.title).describe(head.target)
+        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=(("cache-control", "no-store"),))

@@ -1,0 +1,114 @@
+"""Starts repairs, reports their progress, and stops them."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Final, Literal
+
+import msgspec
+
+from flowplane_engine.view.api.instances import InstanceFilter, select_instances
+from flowplane_engine.view.api.request import Input, Key, Refused, not_found
+from flowplane_engine.view.api.rows import Listing, Page, read_rows
+from flowplane_engine.view.follower import ViewState
+from flowplane_engine.view.repairs.actions import AnyAction
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.api.request import Json, Routes, ViewRequest
+
+MAX_INSTANCES: Final = 100_000
+_COUNTS: Final = ", ".join(
+    f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
+    for name, states in (
+        ("pending", "'pending', 'sent'"),
+        ("succeeded", "'succeeded'"),
+        ("failed", "'failed'"),
+        ("skipped", "'skipped'"),
+    )
+)
+_REPAIR: Final = f"""
+SELECT *, CASE WHEN pending_count THEN 'running' WHEN stopped_at THEN 'stopped' ELSE 'done' END AS state
+FROM (SELECT id, type, requested_by, created_at, stopped_at, {_COUNTS} FROM repairs r WHERE id = ?)"""
+_ITEM: Final = """
+SELECT instance AS instance_key, replace(state, 'sent', 'pending') AS state, message
+FROM repair_items WHERE rowid = ?"""
+
+
+class _NewRepair(Input, kw_only=True):
+    action: AnyAction
+    instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
+    filter: InstanceFilter | None = None
+    dry_run: bool = False
+    requested_by: Annotated[str, msgspec.Meta(max_length=300)] = ""
+
+
+class _ItemFilter(Page, kw_only=True):
+    state: Literal["", "pending", "succeeded", "failed", "skipped"] = ""
+
+
+def _start(request: ViewRequest) -> Json:
+    body = request.read_body(_NewRepair)
+    if (body.instances is None) == (body.filter is None):
+        raise Refused("Give either the keys of the instances, or a filter.")
+    if request.view.follower.state is not ViewState.CURRENT:
+        detail = "The view does not show the present, so it cannot repair. Nothing was changed. Try again soon."
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+    instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
+    if body.dry_run:
+        return {"instance_count": len(instances)}
+    if not instances:
+        raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    return _describe(request, request.view.repairs.add(body.action, instances, body.requested_by))
+
+
+def _select(request: ViewRequest, wanted: InstanceFilter) -> list[int]:
+    # Ignoring these would repair more instances than the caller means.
+    if (wanted.limit, wanted.cursor, wanted.order) != (Page().limit, "", None):
+        raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
+    listing = select_instances(request, wanted)
+    listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
+    found = listing.find(request.database, Page(order="asc"), MAX_INSTANCES + 1)
+    if len(found) > MAX_INSTANCES:
+        raise Refused(f"More than {MAX_INSTANCES:,} instances match. Narrow the filter, such as by time.")
+    return [key for _, key in found]
+
+
+def _describe(request: ViewRequest, repair: int) -> Json:
+    found = read_rows(request.database, _REPAIR, (repair,))
+    if not found:
+        raise not_found(f"The view has no repair {repair}.")
+    return found[0]
+
+
+def _list(request: ViewRequest) -> Json:
+    return Listing("repairs", ("id", "id"), is_descending=True).read(
+        request.database, request.read_query(Page), _REPAIR
+    )
+
+
+def _get(request: ViewRequest) -> Json:
+    request.read_query(Input)
+    return _describe(request, request.key)
+
+
+def _list_items(request: ViewRequest) -> Json:
+    _describe(request, request.key)
+    wanted, listing = request.read_query(_ItemFilter), Listing("repair_items", ("instance", "rowid"))
+    listing.require("repair = ?", request.key)
+    listing.filter("replace(state, 'sent', 'pending') = ?", wanted.state)
+    return listing.read(request.database, wanted, _ITEM)
+
+
+def _stop(request: ViewRequest) -> Json:
+    request.read_body(Input)
+    request.view.repairs.stop(request.key)
+    return _describe(request, request.key)
+
+
+ROUTES: Final[Routes] = {
+    "POST repairs": _start,
+    "GET repairs": _list,
+    "GET repairs/{}": _get,
+    "GET repairs/{}/instances": _list_items,
+    "POST repairs/{}/stop": _stop,
+}

@@ -1,0 +1,121 @@
+"""What the handler of a route works with."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import StrEnum
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, TypeVar
+
+import msgspec
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.view.follower import Follower
+    from flowplane_engine.view.repairs.runner import RepairRunner
+    from flowplane_engine.view.stalls.finder import StallFinder
+
+Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
+Json: TypeAlias = dict[str, Any]
+_Input = TypeVar("_Input", bound="Input")
+
+
+class Scope(StrEnum):
+    """What a token for the view may do."""
+
+    READ = "workflows:read"
+    READ_VARIABLES = "variables:read"
+    WRITE = "workflows:write"
+
+
+class Refused(Exception):
+    """A request cannot be answered. `title` is a word that programs can match."""
+
+    def __init__(self, detail: str, status: HTTPStatus = HTTPStatus.BAD_REQUEST, title: str = "INVALID_ARGUMENT"):
+        super().__init__(detail)
+        self.status = status
+        self.title = title
+
+
+def not_found(detail: str) -> Refused:
+    """Return the error for something that the view does not have."""
+    return Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
+
+
+class Input(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
+    """Query parameters, or a body."""
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """The parts of the view."""
+
+    database: sqlite3.Connection
+    follower: Follower
+    stalls: StallFinder
+    repairs: RepairRunner
+
+
+@dataclass(frozen=True, slots=True)
+class ViewRequest:
+    """A request. `name` is the variable part of its path, and `now` the time that the view shows."""
+
+    view: View
+    now: int
+    name: str
+    parameters: dict[str, list[str]]
+    body: bytes
+    scopes: frozenset[str] | None
+
+    @property
+    def database(self) -> sqlite3.Connection:
+        """The view's file."""
+        return self.view.database
+
+    @property
+    def key(self) -> int:
+        """The key in the path. Raises `Refused`."""
+        if not re.fullmatch("[0-9]{1,18}", self.name):
+            raise Refused(f"{self.name[:100]!r} is not a key, which is a number.")
+        return int(self.name)
+
+    def may(self, scope: Scope) -> bool:
+        """Return whether the token has this scope."""
+        return self.scopes is None or scope in self.scopes
+
+    def require(self, scope: Scope) -> None:
+        """Raise `Refused` unless the token has this scope."""
+        if not self.may(scope):
+            raise Refused(f"The access token lacks the scope {scope}.", HTTPStatus.FORBIDDEN, "PERMISSION_DENIED")
+
+    def read_query(self, kind: type[_Input]) -> _Input:
+        """Return the query parameters. An empty one counts as missing. Raises `Refused`."""
+        known = {field.name: field for field in msgspec.structs.fields(kind)}
+        values: Json = {}
+        for name, given in self.parameters.items():
+            if name not in known:
+                raise Refused(f"There is no parameter {name[:100]!r} here, only: {', '.join(known) or 'none'}.")
+            texts, is_list = [text.strip() for text in given if text.strip()], known[name].default_factory is list
+            if len(texts) > 1 and not is_list:
+                raise Refused(f"The parameter {name!r} is given more than once.")
+            if texts:
+                values[name] = texts if is_list else texts[0]
+        try:
+            return msgspec.convert(values, kind, strict=False)
+        except msgspec.ValidationError as error:
+            raise Refused(f"A parameter is not valid: {str(error).replace('$.', '')}.") from None
+
+    def read_body(self, kind: type[_Input]) -> _Input:
+        """Return the JSON body. Raises `Refused`."""
+        self.read_query(Input)
+        try:
+            return msgspec.json.decode(self.body.removeprefix(b"\xef\xbb\xbf") or b"{}", type=kind, strict=False)
+        except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+            raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
+
+
+# By method and path, as in "GET instances/{}".
+Routes: TypeAlias = dict[str, Callable[[ViewRequest], Json]]

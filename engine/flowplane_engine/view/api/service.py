@@ -1,0 +1,89 @@
+"""Finds a question's route, checks its scopes, limits its time, and says how old the answer is."""
+
+from __future__ import annotations
+
+import sqlite3
+import time
+from contextlib import contextmanager
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+from urllib.parse import parse_qs, unquote
+
+import msgspec
+
+from flowplane_engine.view.api import instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
+from flowplane_engine.view.protocol import Answer
+from flowplane_engine.view.times import to_datetime
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.view.api.request import Routes, View
+    from flowplane_engine.view.protocol import Question
+
+ROUTES: Final[Routes] = {
+    **overview.ROUTES,
+    **processes.ROUTES,
+    **instances.ROUTES,
+    **instance.ROUTES,
+    **waits.ROUTES,
+    **repairs.ROUTES,
+}
+# The view reads no log and answers nobody else meanwhile.
+_MAX_SECONDS: Final = 3.0
+_STEPS_BETWEEN_CHECKS: Final = 100_000
+# Nodes pass an answer on in one message.
+_MAX_BYTES: Final = 6 * 1024 * 1024
+
+
+def answer(view: View, question: Question) -> Answer:
+    """Answer a client."""
+    follower = view.follower
+    path, _, query = question.target.partition("?")
+    try:
+        route, name = _find_route(question.method, path)
+        parameters = parse_qs(query, keep_blank_values=True)
+        request = ViewRequest(
+            view, follower.as_of or follower.progress.now, name, parameters, question.body, question.scopes
+        )
+        request.require(Scope.READ if question.method == "GET" else Scope.WRITE)
+        with _limiting_time(view.database):
+            result = ROUTES[route](request)
+        result["view"] = {
+            "state": follower.state,
+            "as_of": to_datetime(follower.as_of) if follower.as_of else None,
+            "age_ms": max(follower.progress.now - follower.as_of, 0) if follower.as_of else None,
+        }
+        if len(body := msgspec.json.encode(result)) > _MAX_BYTES:
+            raise Refused("The answer would be too large. Ask for fewer items with limit.")
+    except Refused as refusal:
+        return Answer(refusal.status, detail=str(refusal), title=refusal.title)
+    return Answer(HTTPStatus.OK, body)
+
+
+def _find_route(method: str, path: str) -> tuple[str, str]:
+    first, *rest = path.strip("/").split("/")
+    pattern = "/".join([first, *(["{}", *rest[1:]] if rest else [])])
+    if f"{method} {pattern}" in ROUTES:
+        return f"{method} {pattern}", unquote(rest[0]) if rest else ""
+    if allowed := [route.split()[0] for route in ROUTES if route.split()[1] == pattern]:
+        raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED")
+    names = sorted({route.split()[1].split("/")[0] for route in ROUTES})
+    raise not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
+
+
+@contextmanager
+def _limiting_time(database: sqlite3.Connection) -> Iterator[None]:
+    # Its own CPU time, so that a busy machine makes an answer slow, but not impossible.
+    deadline = time.process_time() + _MAX_SECONDS
+    database.set_progress_handler(lambda: time.process_time() > deadline, _STEPS_BETWEEN_CHECKS)
+    try:
+        yield
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode != sqlite3.SQLITE_INTERRUPT:
+            raise
+        detail = f"The search takes more than {_MAX_SECONDS:.0f} s. Narrow it down, such as by process, state or time."
+        raise Refused(detail, HTTPStatus.UNPROCESSABLE_ENTITY, "TOO_BROAD") from None
+    finally:
+        database.set_progress_handler(None, 0)

@@ -1,0 +1,107 @@
+"""Connects the parts of the view with its node, and runs their periodic work."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view import protocol
+from flowplane_engine.view.api.request import View
+from flowplane_engine.view.api.service import answer
+from flowplane_engine.view.channel import Channel
+from flowplane_engine.view.follower import MIN_SPARE_BYTES, Follower, ViewState
+from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
+from flowplane_engine.view.repairs.runner import RepairRunner
+from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.store import retention
+from flowplane_engine.view.store.database import measure_bytes, transaction
+from flowplane_engine.view.store.tallies import store_presence
+
+if TYPE_CHECKING:
+    import socket
+    from collections.abc import Iterator
+
+# A question waits this long for the view to read what was acknowledged before it.
+_CATCH_UP_SECONDS: Final = 0.5
+_UPKEEP_SECONDS: Final = 10.0
+_UPKEEPS_BETWEEN_DELETIONS: Final = 60
+
+
+class ViewProcess:
+    """Everything runs in one thread, on one connection to the file."""
+
+    def __init__(self, database: sqlite3.Connection, max_bytes: int) -> None:
+        """History is deleted early to keep the file below `max_bytes`."""
+        self._database = database
+        self._max_bytes = max_bytes
+
+    async def run(self, connection: socket.socket) -> None:
+        """Run until the node closes the connection."""
+        self._started: asyncio.Future[View] = asyncio.get_running_loop().create_future()
+        async with await Channel.open(connection, self._reply) as channel:
+            self._channel = channel
+            tasks = channel.receiving, asyncio.create_task(self._work())
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            done.pop().result()
+
+    async def _work(self) -> None:
+        view = await self._started
+        await asyncio.gather(view.follower.run(), view.repairs.run(), self._keep_up(view))
+
+    def _follow(self, progress: Progress) -> View:
+        if not self._started.done():
+            follower = Follower(self._database, progress)
+            repairs = RepairRunner(self._database, follower, self._send_command)
+            self._started.set_result(View(self._database, follower, StallFinder(self._database), repairs))
+        view = self._started.result()
+        view.follower.follow(progress)
+        return view
+
+    async def _reply(self, content: bytes) -> bytes:
+        request = protocol.read_request(content)
+        progress = request if isinstance(request, Progress) else request.progress
+        assert progress is not None
+        view = self._follow(progress)
+        follower = view.follower
+        match request:
+            case Progress():
+                positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
+                return protocol.encode(Stored(follower.state, positions))
+            case Sightings():
+                self._store_sightings(request, progress)
+                return protocol.encode(Answer(200))
+            case Question():
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
+                return protocol.encode(answer(view, request))
+
+    async def _send_command(self, command: Command) -> Answer:
+        return protocol.read_answer(await self._channel.ask(protocol.encode(command)))
+
+    def _store_sightings(self, sightings: Sightings, progress: Progress) -> None:
+        if progress.spare_bytes >= MIN_SPARE_BYTES:
+            with transaction(self._database):
+                for job_type, name in sightings.workers:
+                    store_presence(self._database, job_type, name, progress.now, progress.now)
+
+    async def _keep_up(self, view: View) -> None:
+        follower, rounds = view.follower, 0
+        while True:
+            await asyncio.sleep(_UPKEEP_SECONDS)
+            now, used_bytes = follower.progress.now, measure_bytes(self._database)[0]
+            if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0:
+                await _run_in_steps(retention.delete_old(self._database, now))
+                view.repairs.delete_old(now)
+            # History goes long before the tables would have to.
+            room = used_bytes + follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
+            await _run_in_steps(retention.make_room(self._database, min(self._max_bytes, room), now))
+            if follower.as_of:
+                view.stalls.find(follower.as_of)
+            rounds += 1
+
+
+async def _run_in_steps(steps: Iterator[None]) -> None:
+    for _ in steps:
+        await asyncio.sleep(0)

@@ -1,0 +1,89 @@
+"""What a node and its view tell each other. Other releases pass these on, so new fields have a default."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from flowplane_engine.log.client import LogAccess
+
+MODULE: Final = "flowplane_engine.view"
+# In the node's data folder.
+FOLDER: Final = "view"
+SIGHTING_SECONDS: Final = 5.0
+
+
+class LogRange(msgspec.Struct, frozen=True):
+    """The records that a partition's log has, and the folder of the snapshots that cover the earlier ones."""
+
+    first: int
+    last: int
+    snapshots: str
+
+
+class Progress(msgspec.Struct, tag=True):
+    """The state of the view's node.
+
+    Attributes:
+        now: the engine's time.
+        is_current: the node has read the logs to their ends.
+        spare_bytes: the disk space that the engine does not need.
+    """
+
+    now: int
+    is_current: bool
+    logs: dict[int, LogRange]
+    access: LogAccess | None
+    spare_bytes: int
+
+
+class Stored(msgspec.Struct):
+    """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log."""
+
+    state: str = "starting"
+    positions: dict[int, int] = {}
+
+
+class Sightings(msgspec.Struct, tag=True):
+    """The job types and names of the workers that have just asked a node for jobs."""
+
+    workers: list[tuple[str, str]]
+    progress: Progress | None = None
+
+
+class Question(msgspec.Struct, tag=True):
+    """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything."""
+
+    method: str
+    target: str
+    body: bytes
+    scopes: frozenset[str] | None
+    progress: Progress | None = None
+
+
+class Command(msgspec.Struct):
+    """A request to the engine's REST interface, which the view makes for a repair."""
+
+    method: str
+    path: str
+    body: bytes
+
+
+class Answer(msgspec.Struct):
+    """An HTTP status with a JSON body, or with the `detail` and `title` of a problem."""
+
+    status: int
+    body: bytes = b""
+    detail: str = ""
+    title: str = ""
+
+
+encode = msgspec.msgpack.Encoder().encode
+_requests: msgspec.msgpack.Decoder[Progress | Sightings | Question] = msgspec.msgpack.Decoder(
+    Progress | Sightings | Question
+)
+read_request = _requests.decode
+read_stored = msgspec.msgpack.Decoder(Stored).decode
+read_command = msgspec.msgpack.Decoder(Command).decode
+read_answer = msgspec.msgpack.Decoder(Answer).decode

@@ -1,0 +1,154 @@
+"""Works through the repairs, a few instances at a time. They are stored, so a restart continues them."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.view.repairs.actions import AnyAction, NothingToDo, RepairFailed, Retry
+from flowplane_engine.view.store.database import transaction
+from flowplane_engine.view.store.retention import TROUBLED_MS
+from flowplane_engine.view.times import SECOND
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from flowplane_engine.view.follower import Follower
+    from flowplane_engine.view.protocol import Answer, Command
+
+# The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
+_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type, action, requested_by, created_at,
+    stopped_at);
+CREATE TABLE IF NOT EXISTS repair_items (repair, instance, state, changed_at, last_key, message,
+    PRIMARY KEY (repair, instance));
+CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
+"""
+_ITEMS: Final = """
+SELECT repair, instance, changed_at, last_key FROM repair_items WHERE state = ? ORDER BY repair DESC LIMIT ?"""
+_LAST_KEY: Final = """
+SELECT max(key)
+FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
+_AT_ONCE: Final = 20
+# With the above, at most 200 instances a second, which leaves the engine to its clients.
+_PAUSE_SECONDS: Final = 0.1
+_MAX_CHECKED: Final = 2000
+# A worker that fails again does so soon.
+_RETRY_SETTLES_MS: Final = 2 * SECOND
+_PATIENCE_MS: Final = 10 * SECOND
+
+
+class RepairRunner:
+    """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
+
+    def __init__(
+        self, database: sqlite3.Connection, follower: Follower, send: Callable[[Command], Awaitable[Answer]]
+    ) -> None:
+        database.executescript(_TABLES)
+        self._database = database
+        self._follower = follower
+        self._send = send
+        self._has_work = asyncio.Event()
+
+    def add(self, action: AnyAction, instances: Sequence[int], requested_by: str) -> int:
+        """Store a repair and return its id."""
+        now, kind = self._follower.progress.now, action.__struct_config__.tag
+        with transaction(self._database):
+            values = kind, msgspec.json.encode(action), requested_by, now
+            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL)", values).lastrowid
+            items = ((repair, instance, now) for instance in instances)
+            self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
+        self._has_work.set()
+        assert repair is not None
+        return repair
+
+    def stop(self, repair: int) -> None:
+        """Skip the instances that a repair has not begun with."""
+        with transaction(self._database):
+            skip = "UPDATE repair_items SET state = 'skipped', message = ? WHERE state = 'pending' AND repair = ?"
+            if self._database.execute(skip, ("The repair was stopped.", repair)).rowcount:
+                values = self._follower.progress.now, repair
+                self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ?", values)
+
+    def delete_old(self, now: int) -> None:
+        """Delete the repairs that are older than the instances that they were for."""
+        with transaction(self._database):
+            old, values = "FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,)
+            self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
+            self._database.execute(f"DELETE {old}", values)
+
+    async def run(self) -> None:
+        """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
+        while True:
+            self._has_work.clear()
+            sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
+            pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
+            if not sent and not pending:
+                await self._has_work.wait()
+                continue
+            # A plan needs the present, and a view that is rebuilt knows no instance yet.
+            if self._follower.state == "current":
+                actions = {repair: self._read_action(repair) for repair in {item[0] for item in (*sent, *pending)}}
+                with transaction(self._database):
+                    for repair, *item in sent:
+                        self._check(actions[repair], repair, *item)
+                    plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
+                await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
+            await asyncio.sleep(_PAUSE_SECONDS)
+
+    def _read_action(self, repair: int) -> AnyAction:
+        (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
+        action: AnyAction = msgspec.json.decode(content, type=AnyAction)
+        return action
+
+    def _plan(self, action: AnyAction, repair: int, instance: int) -> list[Command]:
+        database = self._database
+        try:
+            found = database.execute("SELECT state FROM instances WHERE key = ?", (instance,)).fetchone()
+            if found != ("active",):
+                raise NothingToDo("It has ended." if found else "The view has no such instance.")
+            commands = action.plan(database, instance)
+        except NothingToDo as reason:
+            self._mark(repair, instance, "skipped", str(reason))
+            return []
+        values = *database.execute(_LAST_KEY, (instance,)).fetchone(), repair, instance
+        database.execute("UPDATE repair_items SET last_key = ? WHERE repair = ? AND instance = ?", values)
+        self._mark(repair, instance, "sent")
+        return commands
+
+    async def _carry_out(self, repair: int, instance: int, commands: list[Command]) -> None:
+        for command in commands:
+            answer = await self._send(command)
+            if answer.status >= HTTPStatus.BAD_REQUEST:
+                detail = msgspec.json.decode(answer.body)["detail"]
+                is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
+                return
+        if commands:
+            self._mark(repair, instance, "sent")
+
+    def _check(self, action: AnyAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
+        age = self._follower.as_of - sent_at
+        if age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
+            return
+        try:
+            problem = action.find_problem(self._database, instance, last_key)
+        except RepairFailed as failure:
+            self._mark(repair, instance, "failed", str(failure))
+            return
+        if not problem:
+            self._mark(repair, instance, "succeeded")
+        elif age > _PATIENCE_MS:
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
+                "WHERE repair = ? AND instance = ?",
+                (problem, repair, instance),
+            )
+
+    def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
+        query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"
+        self._database.execute(query, (state, message, self._follower.progress.now, repair, instance))

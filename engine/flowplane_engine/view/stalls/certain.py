@@ -1,0 +1,86 @@
+"""The stalls that need no comparison with the past: incidents, overdue timers, and joins that no token can reach."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.times import MINUTE, describe_duration
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+# A timer is late by seconds during a change of leader or a burst.
+_OVERDUE_MS: Final = 2 * MINUTE
+_MAX_SUMMARY_LENGTH: Final = 120
+_INCIDENT_ADVICE: Final = {
+    "evaluation": "Correct the variables that the expression reads, and retry.",
+    "no_retries": "Fix the worker or the system that it calls, and retry.",
+    "uncaught_error": "Fix what made the worker throw the error and retry, or migrate to a version that catches it.",
+    "no_matching_flow": "Correct the variables that the conditions read and retry, or move the token.",
+    "process_not_found": "Deploy the called process, and retry.",
+    "decision_not_found": "Deploy the decision, and retry.",
+    "limit": "Make the instance or its variables smaller and retry, or cancel it.",
+    "internal": "Retry. If the incident comes back, report it to the platform team.",
+}
+# The message is the newest one, from the row that has the maximum.
+_INCIDENTS: Final = """
+SELECT s.process_id, s.element_id, i.reason, i.message, max(i.raised_at)
+FROM incidents i CROSS JOIN steps s ON s.id = i.step WHERE i.ended_at IS NULL GROUP BY 1, 2, 3"""
+_OVERDUE: Final = "waits w INDEXED BY timers_by_due LEFT JOIN elements e ON e.key = w.owner"
+_IS_OVERDUE: Final = "w.kind = 'timer' AND w.due < ?"
+# Nothing else is open in its scope.
+_DEADLOCKED: Final = """
+SELECT key AS token, instance, waiting_since AS since FROM elements e
+WHERE step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
+    SELECT 1 FROM elements other INDEXED BY elements_by_instance CROSS JOIN steps s ON s.id = other.step
+    WHERE other.instance = e.instance AND other.parent = e.parent AND other.ended_at IS NULL
+        AND (s.role != 'join' OR other.waiting_since IS NULL))"""
+_OPEN_JOINS: Final = """
+SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
+    AND EXISTS (SELECT 1 FROM elements WHERE step = s.id AND ended_at IS NULL AND waiting_since < ?)"""
+
+
+def find_incidents(database: sqlite3.Connection) -> Iterator[Stall]:
+    """Yield a stall for each kind of open incident at each element."""
+    for process_id, element_id, kind, message, _ in database.execute(_INCIDENTS).fetchall():
+        place = find_place(database, process_id, element_id)
+        query = "SELECT owner AS token, instance, raised_at AS since FROM incidents WHERE ended_at IS NULL"
+        tokens = Tokens(f"{query} AND step IN {place.step_list} AND reason = ?", (kind,))
+        first_line = (message.strip().splitlines() or ["An incident"])[0]
+        summary = first_line if len(first_line) <= _MAX_SUMMARY_LENGTH else f"{first_line[:_MAX_SUMMARY_LENGTH]}…"
+        advice = _INCIDENT_ADVICE.get(kind, "Retry.")
+        yield Stall(Reason.INCIDENT, summary, message, advice, *tokens.summarize(database), kind, place, tokens)
+
+
+def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
+    """Yield a stall for each element whose timers should have fired. Those of a start event hold no instance."""
+    step, values = "coalesce(e.step, w.step)", (now - _OVERDUE_MS,)
+    places = (
+        f"SELECT DISTINCT s.process_id, s.element_id FROM {_OVERDUE} JOIN steps s ON s.id = {step} WHERE {_IS_OVERDUE}"
+    )
+    for process_id, element_id in database.execute(places, values).fetchall():
+        place = find_place(database, process_id, element_id)
+        query = f"SELECT w.owner AS token, w.instance, w.due AS since FROM {_OVERDUE} WHERE {_IS_OVERDUE}"
+        tokens = Tokens(f"{query} AND {step} IN {place.step_list}", values)
+        count, since = tokens.summarize(database)
+        explanation = (
+            f"The engine has not fired {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago."
+        )
+        advice = "Check the cluster's memory and disk: the engine pauses timers while one of them is full."
+        yield Stall(Reason.OVERDUE_TIMER, "A timer is overdue", explanation, advice, count, since, "", place, tokens)
+
+
+def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
+    """Yield a stall for each joining gateway that waits for a token which cannot come any more."""
+    values = (now - _OVERDUE_MS,)
+    for process_id, element_id in database.execute(_OPEN_JOINS, values).fetchall():
+        place = find_place(database, process_id, element_id)
+        tokens = Tokens(_DEADLOCKED.format(steps=place.step_list), values)
+        count, since = tokens.summarize(database)
+        if count:
+            explanation = "The gateway waits for a token on another flow, and the instance has no other token left."
+            advice = "Move the token past the gateway, and correct the model: a branch before it ends elsewhere."
+            summary = "A gateway waits in vain"
+            yield Stall(Reason.LONG_WAIT, summary, explanation, advice, count, since, "", place, tokens)

@@ -1,0 +1,68 @@
+"""Runs all searches for stalls, and keeps their result for a moment."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.view.stalls.certain import find_deadlocks, find_incidents, find_overdue_timers
+from flowplane_engine.view.stalls.messages import find_unmatched_messages
+from flowplane_engine.view.stalls.pace import Paces
+from flowplane_engine.view.stalls.stall import Reason
+from flowplane_engine.view.stalls.waits import find_long_waits
+from flowplane_engine.view.stalls.workers import find_missing_workers
+from flowplane_engine.view.times import SECOND
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.view.stalls.stall import Stall
+
+# SQLite joins at most 500 queries.
+MAX_STALLS: Final = 400
+_FRESH_MS: Final = SECOND
+
+
+class StallFinder:
+    """Finds the stalls in the view's file."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._paces = Paces(database)
+        self._stalls: list[Stall] = []
+        self._found_at = self._changes = -1
+
+    def find(self, now: int) -> list[Stall]:
+        """Return the stalls, the most urgent first."""
+        database = self._database
+        if not (0 <= now - self._found_at < _FRESH_MS and self._changes == database.total_changes):
+            explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._paces)]
+            stalls = [
+                *find_incidents(database),
+                *explained,
+                *find_unmatched_messages(database, now),
+                *find_deadlocks(database, now),
+                *find_long_waits(database, now, self._paces, explained),
+            ]
+            stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
+            self._stalls, self._found_at, self._changes = stalls[:MAX_STALLS], now, database.total_changes
+        return self._stalls
+
+    def find_for_token(self, key: int, step: int) -> Stall | None:
+        """Return the stall that holds a token, among those of the last search."""
+        for stall in self._stalls:
+            if stall.place and stall.tokens and step in stall.place.steps:
+                query, values = stall.tokens
+                if self._database.execute(f"SELECT 1 FROM ({query}) WHERE token = ?", (*values, key)).fetchone():
+                    return stall
+        return None
+
+    def select_instances(self, now: int, stall_id: str = "") -> tuple[str, list[Any]]:
+        """Return a query of the instances that one stall or any stall holds, and its values."""
+        held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
+        queries = [f"SELECT instance FROM ({tokens.query})" for tokens in held] or ["SELECT NULL AS instance WHERE 0"]
+        return " UNION ALL ".join(queries), [value for tokens in held for value in tokens.values]
+
+    def count_instances(self, now: int) -> int:
+        """Return how many instances are stuck."""
+        query, values = self.select_instances(now)
+        return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])

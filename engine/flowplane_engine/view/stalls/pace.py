@@ -1,0 +1,97 @@
+"""Derives from an element's past how long a wait at it may take.
+
+The file has the longest wait of each minute or hour. The limit lies above the longest of all, by a margin that grows
+with the spread of the longest ones: a heavy tail will bring longer waits yet, and a fixed schedule will not.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.stalls.calendar import Calendar
+from flowplane_engine.view.times import MINUTE
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterable
+
+    from flowplane_engine.view.stalls.stall import Place
+
+# No shorter wait is a stall, because a deployment or a restart of workers takes minutes.
+MIN_WAIT_MS: Final = 5 * MINUTE
+_MIN_WAITS: Final = 5
+_TAIL_LENGTH: Final = 8
+# The spread that a short past is assumed to have, and the number of waits that this assumption counts for.
+_ASSUMED_SPREAD: Final = 0.6
+_ASSUMED_WAITS: Final = 1
+_SPREADS: Final = 3.0
+_MIN_FACTOR: Final = 1.5
+_MIN_WORKING_MS: Final = 60 * MINUTE
+_KEPT_MS: Final = MINUTE
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """An element's past. `calendar` is set if its waits pause outside working hours."""
+
+    count: int
+    typical: float
+    longest: int
+    limit: float
+    calendar: Calendar | None
+
+    def find_cutoff(self, now: int) -> int:
+        """Return the time before which a wait must have begun to be too long."""
+        by_calendar = now - int(self.limit) if self.calendar is None else self.calendar.go_back(now, self.limit)
+        return min(by_calendar, now - MIN_WAIT_MS)
+
+
+class Paces:
+    """Keeps each element's pace for a minute, because reading weeks of it takes a while."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._known: dict[tuple[int, ...], Pace | None] = {}
+        self._since = 0
+
+    def find(self, place: Place, now: int) -> Pace | None:
+        """Return an element's pace, or None if its past is too short."""
+        if not 0 <= now - self._since < _KEPT_MS:
+            self._known, self._since = {}, now
+        if place.steps not in self._known:
+            self._known[place.steps] = self._read(place, now)
+        return self._known[place.steps]
+
+    def _read(self, place: Place, now: int) -> Pace | None:
+        query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
+        slots = self._database.execute(query).fetchall()
+        count = sum(slot[0] for slot in slots)
+        if count < _MIN_WAITS:
+            return None
+        waits = [(ended_at - longest, ended_at) for *_, longest, ended_at in slots]
+        typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
+        calendar = Calendar.learn((until for _, until in waits), now)
+        (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
+        # A machine that only gets work by day would also do it at night.
+        if calendar is not None and (role == "user_task" or has_paused(calendar, waits)):
+            limit = max(
+                find_limit(calendar.measure(*wait) for wait in waits), min(_MIN_WORKING_MS, calendar.working_day)
+            )
+            return Pace(count, typical, longest, limit, calendar)
+        return Pace(count, typical, longest, find_limit(until - since for since, until in waits), None)
+
+
+def has_paused(calendar: Calendar, periods: list[tuple[int, int]]) -> bool:
+    """Return whether one of these periods has lasted well into a night."""
+    return any(until - since - calendar.measure(since, until) > _MIN_WORKING_MS for since, until in periods)
+
+
+def find_limit(durations: Iterable[float]) -> float:
+    """Return the duration beyond which another one does not belong with these. There must be at least one."""
+    tail = sorted((math.log(max(duration, 1)) for duration in durations), reverse=True)[: _TAIL_LENGTH + 1]
+    # Hill's estimate of a tail's weight.
+    excess = sum(value - tail[-1] for value in tail)
+    spread = (excess + _ASSUMED_SPREAD * _ASSUMED_WAITS) / (len(tail) - 1 + _ASSUMED_WAITS)
+    return math.exp(tail[0] + max(math.log(_MIN_FACTOR), _SPREADS * spread))

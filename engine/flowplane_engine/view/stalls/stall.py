@@ -1,0 +1,90 @@
+"""One reason why something is stuck, at one place."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+if TYPE_CHECKING:
+    import sqlite3
+
+
+class Reason(StrEnum):
+    """Why something is stuck, in the order of urgency."""
+
+    LAGGING_VIEW = "lagging_view"
+    INCIDENT = "incident"
+    OVERDUE_TIMER = "overdue_timer"
+    NO_WORKER = "no_worker"
+    UNMATCHED_MESSAGE = "unmatched_message"
+    LONG_WAIT = "long_wait"
+
+
+class Place(NamedTuple):
+    """An element in all versions of its process, with its latest names."""
+
+    process_id: str
+    process_name: str
+    element_id: str
+    element_name: str
+    steps: tuple[int, ...]
+
+    @property
+    def step_list(self) -> str:
+        """The steps, for an SQL condition."""
+        return f"({', '.join(map(str, self.steps))})"
+
+
+class Tokens(NamedTuple):
+    """A query of the `token`, `instance` and `since` of everything that a stall holds."""
+
+    query: str
+    values: tuple[Any, ...] = ()
+
+    def summarize(self, database: sqlite3.Connection) -> tuple[int, int]:
+        """Return how many there are, and since when the first one is held."""
+        count, since = database.execute(f"SELECT count(*), min(since) FROM ({self.query})", self.values).fetchone()
+        return count, since or 0
+
+
+@dataclass(frozen=True, slots=True)
+class Stall:
+    """What is stuck, why, and what to do.
+
+    Attributes:
+        subject: the job type, the message's name, or the kind of incident.
+        count: the tokens that it holds, or the messages.
+    """
+
+    reason: Reason
+    summary: str
+    explanation: str
+    advice: str
+    count: int
+    since: int
+    subject: str = ""
+    place: Place | None = None
+    tokens: Tokens | None = field(default=None, repr=False)
+
+    @property
+    def id(self) -> str:
+        """The same for as long as this reason holds at this place."""
+        place = (self.place.process_id, self.place.element_id) if self.place else ()
+        return hashlib.sha256(repr((self.reason.value, self.subject, place)).encode()).hexdigest()[:16]
+
+
+def find_place(database: sqlite3.Connection, process_id: str, element_id: str) -> Place:
+    """Return an element with its steps."""
+    rows = database.execute(
+        "SELECT s.id, d.name, s.name FROM steps s CROSS JOIN definitions d ON d.key = s.definition "
+        "WHERE s.process_id = ? AND s.element_id = ? ORDER BY d.version",
+        (process_id, element_id),
+    ).fetchall()
+    return Place(process_id, rows[-1][1], element_id, rows[-1][2], tuple(row[0] for row in rows))
+
+
+def count_of(count: int, noun: str) -> str:
+    """Return "1 job" or "1,200 jobs"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

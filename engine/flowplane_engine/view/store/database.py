@@ -1,0 +1,133 @@
+"""The view's SQLite file and its tables. Times are in ms since 1970.
+
+Everything in these tables comes from the log, so a release with another layout drops them and reads the log again.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import zlib
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+_TABLES: Final = {
+    # The last record that is stored, and its checksum, which is 0 after a snapshot.
+    "partitions": "(id INTEGER PRIMARY KEY, position, checksum)",
+    "definitions": "(key INTEGER PRIMARY KEY, process_id, version, name, deployed_at, first_step, xml)",
+    # An element of one definition. Its id is the definition's `first_step` plus the element's index in the log.
+    "steps": "(id INTEGER PRIMARY KEY, definition, process_id, element_id, name, kind, role, incoming_flows)",
+    # `is_partial`: some of its past was no longer in the log.
+    "instances": """(key INTEGER PRIMARY KEY, definition, process_id, state, started_at, ended_at, caller, root,
+        is_partial)""",
+    # An element instance, including the process instance itself. `waiting_since` is null during an incident, and
+    # begins again after it. `flows` has a bit for each incoming flow that a token has taken.
+    "elements": """(key INTEGER PRIMARY KEY, instance, parent, step, state, started_at, ended_at, waiting_since, flows,
+        worker, attempts DEFAULT 0, failure)""",
+    "variables": "(instance, scope, name, changed_at, size, value, PRIMARY KEY (instance, scope, name))",
+    # Open jobs, timers and subscriptions. `step` is the element that they belong to, such as a boundary event. The
+    # owner of a start event's wait is its definition.
+    "waits": """(key INTEGER PRIMARY KEY, kind, owner, instance, step, name, correlation_key, since, due, state,
+        retries)""",
+    "incidents": "(key INTEGER PRIMARY KEY, owner, instance, step, reason, raised_at, ended_at, message)",
+    "messages": "(key INTEGER PRIMARY KEY, name, correlation_key, state, published_at, expires_at, ended_at)",
+    # The names and correlation keys that an instance has waited for, or that have started one.
+    "topics": "(name, correlation_key, seen_at, PRIMARY KEY (name, correlation_key)) WITHOUT ROWID",
+    "workers": "(job_type, name, seen_at, PRIMARY KEY (job_type, name)) WITHOUT ROWID",
+    # The periods in which a job type had any worker.
+    "presence": "(job_type, since, until, PRIMARY KEY (job_type, since)) WITHOUT ROWID",
+    "activity": """(minute, process_id, started, ended, raised, resolved, PRIMARY KEY (minute, process_id))
+        WITHOUT ROWID""",
+    # The waits at a step that ended in one minute, or later on in one hour: the longest, and their logarithms' sum.
+    "pace": """(step, slot, count, log_sum, longest, longest_ended_at, PRIMARY KEY (step, slot)) WITHOUT ROWID""",
+}
+# The start of a variable's value that an index holds.
+INDEXED_VALUE: Final = "substr(value, 1, 40)"
+_INDEXES: Final = {
+    "definitions_by_process": "definitions (process_id, version)",
+    "steps_by_element": "steps (process_id, element_id)",
+    "instances_by_state": "instances (state, started_at)",
+    "instances_by_process": "instances (process_id, state, started_at)",
+    "instances_by_definition": "instances (definition, state, started_at)",
+    "instances_by_caller": "instances (caller) WHERE caller IS NOT NULL",
+    "instances_by_root": "instances (root) WHERE root IS NOT NULL",
+    "elements_by_instance": "elements (instance)",
+    "open_elements": "elements (step, waiting_since, instance, ended_at) WHERE ended_at IS NULL",
+    "variables_by_value": f"variables (name, {INDEXED_VALUE}, instance)",
+    "waits_by_owner": "waits (owner)",
+    "waits_by_kind": "waits (kind)",
+    "waits_by_name": "waits (kind, name, state, step, since)",
+    "timers_by_due": "waits (due) WHERE kind = 'timer'",
+    "incidents_by_instance": "incidents (instance)",
+    "open_incidents": "incidents (owner) WHERE ended_at IS NULL",
+    "open_incidents_by_time": "incidents (raised_at) WHERE ended_at IS NULL",
+    "messages_by_name": "messages (name, state, published_at)",
+    "messages_by_state": "messages (state, published_at)",
+    "topics_by_time": "topics (seen_at)",
+}
+_LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
+_SETTINGS: Final = """
+PRAGMA auto_vacuum = INCREMENTAL;
+PRAGMA journal_mode = WAL;
+PRAGMA journal_size_limit = 8388608;
+PRAGMA synchronous = NORMAL;
+PRAGMA cache_size = -6000;
+PRAGMA temp_store = MEMORY;
+PRAGMA secure_delete = FAST;
+CREATE TABLE IF NOT EXISTS source (identity);
+"""
+
+
+def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
+    """Open the file. Its tables start empty unless they hold this origin's log in this release's layout."""
+    database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
+    database.executescript(_SETTINGS)
+    identity = f"{_LAYOUT} {origin}"
+    if database.execute("SELECT identity FROM source").fetchall() != [(identity,)]:
+        clear_tables(database)
+        with transaction(database):
+            database.execute("DELETE FROM source")
+            database.execute("INSERT INTO source VALUES (?)", (identity,))
+    return database
+
+
+@contextmanager
+def transaction(database: sqlite3.Connection) -> Iterator[None]:
+    """Store all changes of the block or none. It must not await anything, because all tasks share the connection."""
+    database.execute("BEGIN IMMEDIATE")
+    with database:
+        yield
+
+
+def clear_tables(database: sqlite3.Connection) -> None:
+    """Forget everything that came from the log, and give the space back."""
+    with transaction(database):
+        for name, columns in _TABLES.items():
+            database.execute(f"DROP TABLE IF EXISTS {name}")
+            database.execute(f"CREATE TABLE {name} {columns}")
+        for name, columns in _INDEXES.items():
+            database.execute(f"CREATE INDEX {name} ON {columns}")
+    shrink_file(database)
+
+
+def shrink_file(database: sqlite3.Connection) -> None:
+    """Give unused pages back to the file system."""
+    database.executescript("PRAGMA incremental_vacuum; PRAGMA wal_checkpoint(TRUNCATE);")
+
+
+def measure_bytes(database: sqlite3.Connection) -> tuple[int, int]:
+    """Return the file's used and unused bytes."""
+    pages, unused, size = (
+        database.execute(f"PRAGMA {it}").fetchone()[0] for it in ("page_count", "freelist_count", "page_size")
+    )
+    return (pages - unused) * size, unused * size
+
+
+def key_range(partition: int) -> tuple[int, int]:
+    """Return a partition's lowest and highest key."""
+    return partition << PARTITION_SHIFT, (partition + 1 << PARTITION_SHIFT) - 1

@@ -1,0 +1,108 @@
+"""Stores process definitions, with a step for each of their elements."""
+
+from __future__ import annotations
+
+import json
+from enum import StrEnum
+from functools import lru_cache
+from typing import TYPE_CHECKING, NamedTuple
+
+from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.graph import Behavior, EventType
+from flowplane_engine.bpmn.reader import restore_process
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.bpmn.graph import Element
+    from flowplane_engine.core.events import ProcessDeployed
+
+_MAX_NAME_LENGTH = 200
+
+
+class Role(StrEnum):
+    """What a token waits for at a step."""
+
+    PROCESS = "process"
+    # A subprocess, a call activity, or all items of a multi-instance activity: its tokens wait further inside.
+    CONTAINER = "container"
+    # One flow of an ad hoc subprocess, which the model does not show.
+    HIDDEN = "hidden"
+    JOB = "job"
+    USER_TASK = "user_task"
+    TIMER = "timer"
+    EVENT = "event"
+    JOIN = "join"
+    NOTHING = "nothing"
+
+
+_ROLES = {
+    Behavior.JOB: Role.JOB,
+    Behavior.CATCH: Role.EVENT,
+    Behavior.JOIN: Role.JOIN,
+    Behavior.AD_HOC_FLOW: Role.HIDDEN,
+    **dict.fromkeys((Behavior.SCOPE, Behavior.LOOP, Behavior.AD_HOC, Behavior.CALL), Role.CONTAINER),
+}
+
+
+class StoredStep(NamedTuple):
+    """What the projection needs to know of a step."""
+
+    first_step: int
+    process_id: str
+    role: str
+    has_incoming_flows: bool
+
+
+class Definitions:
+    """The definitions in the file."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self.find_step = lru_cache(maxsize=10_000)(self._read_step)
+        self.find_first_step = lru_cache(maxsize=1000)(self._read_first_step)
+
+    def add(self, event: ProcessDeployed, now: int) -> None:
+        """Store a definition, unless another partition's log has brought it already."""
+        execute = self._database.execute
+        if execute("SELECT 1 FROM definitions WHERE key = ?", (event.key,)).fetchone():
+            return
+        process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
+        (first_step,) = execute("SELECT coalesce(max(id), 0) + 1 FROM steps").fetchone()
+        name = _shorten(process.name) or process.id
+        row = event.key, process.id, event.version, name, now, first_step, event.xml
+        execute("INSERT INTO definitions VALUES (?, ?, ?, ?, ?, ?, ?)", row)
+        root = document.parse_xml(event.xml)
+        by_id = {document.attribute(xml, "id"): xml for xml in root.iter(f"{document.BPMN}*")}
+        incoming: dict[str, list[str]] = {}
+        for flow in document.descendants(by_id[process.id], "sequenceFlow"):
+            incoming.setdefault(document.reference(flow, "targetRef"), []).append(document.attribute(flow, "id"))
+        for element in filter(None, process.elements):
+            xml = by_id.get(element.id)
+            kind, name = ("", "") if xml is None else (document.kind(xml), _shorten(document.attribute(xml, "name")))
+            flows = json.dumps(incoming.get(element.id, []) if element.incoming else [])
+            step = first_step + element.index, event.key, process.id, element.id, name or element.id, kind
+            execute("INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (*step, _find_role(element, kind), flows))
+
+    def _read_first_step(self, key: int) -> int:
+        (first_step,) = self._database.execute("SELECT first_step FROM definitions WHERE key = ?", (key,)).fetchone()
+        return int(first_step)
+
+    def _read_step(self, step: int) -> StoredStep:
+        query = "SELECT definition, process_id, role, incoming_flows != '[]' FROM steps WHERE id = ?"
+        definition, *rest = self._database.execute(query, (step,)).fetchone()
+        return StoredStep(self.find_first_step(definition), *rest)
+
+
+def _find_role(element: Element, kind: str) -> Role:
+    if element.scope is None:
+        return Role.PROCESS
+    if element.behavior is Behavior.JOB and kind == "userTask":
+        return Role.USER_TASK
+    if element.behavior is Behavior.CATCH and element.event is not None and element.event.type is EventType.TIMER:
+        return Role.TIMER
+    return _ROLES.get(element.behavior, Role.NOTHING)
+
+
+def _shorten(name: str) -> str:
+    return " ".join(name.split())[:_MAX_NAME_LENGTH]
