@@ -94,7 +94,8 @@ RELEASES = (
     ReleaseEntry("1.0.0", is_offered=False),
     ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
     ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
-    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0")),
+    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0"), is_offered=False),
+    ReleaseEntry("1.4.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0"), rolls_from=("1.1.0", "1.2.0", "1.3.0")),
 )
 CURRENT_RELEASE = RELEASES[-1].version
 

@@ -76,6 +76,11 @@ def serves_rest(release: str) -> bool:
     return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2."))
 
 
+def has_view(release: str) -> bool:
+    """Return whether node 0 runs the view in a child process, which it does from 1.4.0 on."""
+    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2.", "1.3."))
+
+
 @dataclass(frozen=True, slots=True)
 class DesiredRelease:
     """An engine release, as a region needs it.

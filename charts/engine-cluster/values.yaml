@@ -36,10 +36,11 @@ size:
   # 1 to 32 partitions, and 1, 3 or 5 copies of the log. Both are fixed at the first start; above 1 they need release 1.1.
   partitions: 1
   replicationFactor: 1
-  # A pod's memory, as request and limit. The node may use (memoryMiB - 64) / 2; log server and snapshots need the rest.
+  # A pod's memory, as request and limit. The node may use (memoryMiB - 128) / 2; log server, view and snapshots need
+  # the rest. Releases before 1.4.0 have no view, and may use 32 MiB more.
   memoryMiB: 640
   # Disk space for data. The volume is 2 x diskMiB + 512, to fit rollback data and a reserve. It cannot be changed
-  # later, because a StatefulSet's claim templates are immutable.
+  # later, because a StatefulSet's claim templates are immutable. The view's history may take a quarter of diskMiB.
   diskMiB: 1024
   # CPU request in millicores.
   cpuMillis: 200

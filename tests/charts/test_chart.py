@@ -360,6 +360,14 @@ def test_quantities_of_any_size_are_exact(helm: str) -> None:
         assert amount(claim) == (2 * storage + 512) * 2**20
 
 
+@pytest.mark.parametrize(
+    ("version", "expected"), [("1.3.9", ("288", None)), ("1.4.0", ("256", "256")), ("1.30.0", ("256", "256"))]
+)
+def test_only_a_release_with_the_view_leaves_memory_and_disk_for_it(helm, version, expected) -> None:
+    settings = variables(container_of(render(helm, minimal(release={"version": version}))))
+    assert (settings["MEMORY_LIMIT"], settings.get("VIEW_DISK")) == expected
+
+
 def test_values_file_documents_every_value() -> None:
     """Every value in the schema appears in values.yaml, with a comment, or in without-effect.yaml."""
     text = (CHART / "values.yaml").read_text()

@@ -12,6 +12,7 @@ from embedded.http_client import wait_for
 from embedded.processes import processes_inside
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
+from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.ports import read_ports, require_free
 from provisioning.backends.local.record import EngineRecord, find_running
 from provisioning.backends.local.secret import read_secret
@@ -184,7 +185,7 @@ def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger)
 
     assert StepKind.ROLLING_RESTART in steps_of(operation)
     for process in processes_of(cluster).values():
-        assert psutil.Process(process.pid).environ()["FLOWPLANE_ENGINE_MEMORY_LIMIT"] == "768"
+        assert psutil.Process(process.pid).environ()["FLOWPLANE_ENGINE_MEMORY_LIMIT"] == str(768 - VIEW_MEMORY_MIB)
 
 
 def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engine, ledger):

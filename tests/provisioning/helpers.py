@@ -104,6 +104,7 @@ CATALOGUE_MIGRATIONS = (
     "0022_sizes_with_several_nodes",
     "0023_engine_release_1_2",
     "0026_engine_release_1_3",
+    "0027_engine_release_1_4",
 )
 
 

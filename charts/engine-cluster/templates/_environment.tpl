@@ -14,6 +14,7 @@
   "AUDIENCE" .Values.cluster.audience
   "MEMORY_LIMIT" (include "engine-cluster.nodeMebibytes" .)
 -}}
+{{- if include "engine-cluster.hasView" . }}{{ $_ := set $settings "VIEW_DISK" (div (int64 .Values.size.diskMiB) 4) }}{{ end -}}
 {{- with .Values.restoreFrom }}{{ $_ := set $settings "RESTORE_FROM" . }}{{ end -}}
 {{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
 {{- with int .Values.archiveIntervalSeconds }}{{ $_ := set $settings "ARCHIVE_INTERVAL" . }}{{ end -}}
@@ -60,10 +61,17 @@
 {{- end }}
 {{- end }}
 
+{{/* "true" if node 0 runs the view in a child process, which it does from release 1.4.0 on. Otherwise empty. */}}
+{{- define "engine-cluster.hasView" -}}
+{{- if not (regexMatch "^v?1\\.[0-3]\\.[0-9]" .Values.release.version) }}true{{ end -}}
+{{- end }}
+
 {{/*
 The node must refuse new work before the kernel kills the container. It measures only its own process, while the container
-also holds the log server (64 MiB) and the fork that writes a snapshot, which can grow as large as the node.
+also holds the log server (64 MiB), the view (64 MiB) and the fork that writes a snapshot, which can grow as large as
+the node.
 */}}
 {{- define "engine-cluster.nodeMebibytes" -}}
-{{ div (sub (int64 .Values.size.memoryMiB) 64) 2 }}
+{{- $others := ternary 64 128 (empty (include "engine-cluster.hasView" .)) -}}
+{{ div (sub (int64 .Values.size.memoryMiB) $others) 2 }}
 {{- end }}

@@ -9,7 +9,9 @@ from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
-from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
+from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_view
+
+VIEW_MEMORY_MIB = 64
 
 
 def build_environment(
@@ -31,6 +33,11 @@ def build_environment(
         "RESTORE_FROM": restore_from(desired.data),
         "REQUIRE_DATA": "yes" if desired.requires_data else "no",
     }
+    if has_view(desired.release.version):
+        # The view's memory comes out of the size. A larger reservation could keep a full region from restarting a node
+        # in an upgrade. All nodes get the same limit, because all hold the same state.
+        values["MEMORY_LIMIT"] = desired.size.memory_mib - VIEW_MEMORY_MIB
+        values["VIEW_DISK"] = desired.size.disk_mib // 4
     if desired.size.partitions > 1:
         values["PARTITIONS"] = desired.size.partitions
     if desired.size.replication_factor > 1:

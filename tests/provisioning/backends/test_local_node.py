@@ -9,6 +9,7 @@ from django.conf import settings
 from joserfc.jwk import ECKey
 
 from provisioning.backends.local import status
+from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
 from tests.engine_releases import CURRENT_RELEASE
@@ -75,7 +76,7 @@ def test_low_disk_space_is_reported(harness, cluster):
 
 
 def test_a_node_enforces_the_memory_limit_of_its_size(harness, cluster):
-    tiny = replace(cluster, size=replace(cluster.size, memory_mib=10))
+    tiny = replace(cluster, size=replace(cluster.size, memory_mib=VIEW_MEMORY_MIB + 10))
     harness.start(tiny)
 
     observed = await_observed(harness.backend, tiny, lambda observed: observed.node(0).responds)

@@ -14,6 +14,7 @@ from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeSt
 from provisioning.backends.former import FormerEngine
 from provisioning.backends.local import starting, status
 from provisioning.backends.local.capacity import DISK_WATERMARK_MIB
+from provisioning.backends.local.environment import build_environment
 from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_holders
 from provisioning.backends.local.secret import read_secret
@@ -104,6 +105,16 @@ def test_nodes_share_the_client_port_and_the_secret_and_nothing_with_another_clu
     assert [find_holders(node.lock) for node in harness.folder(cluster).nodes()] == [
         [process] for process in processes_of(harness, cluster)
     ]
+
+
+@pytest.mark.parametrize(("version", "expected"), [("1.3.0", ("640", None)), ("1.4.0", ("576", "256"))])
+def test_only_a_release_with_the_view_leaves_memory_and_disk_for_it(harness, running, version, expected):
+    size, folder = replace(running.size, memory_mib=640, disk_mib=1024), harness.folder(running)
+    desired = replace(running, release=DesiredRelease(version), size=size)
+
+    settings = build_environment(desired, folder, 0, read_ports(folder.ports), harness.settings)
+
+    assert (settings["FLOWPLANE_ENGINE_MEMORY_LIMIT"], settings.get("FLOWPLANE_ENGINE_VIEW_DISK")) == expected
 
 
 def test_the_secret_is_in_one_private_file_and_in_no_command_line(harness, running):

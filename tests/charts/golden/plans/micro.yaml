@@ -243,7 +243,7 @@ spec:
       annotations:
         flowplane.dev/data-epoch: '0'
         flowplane.dev/digest: placeholder-digest
-        flowplane.dev/release: 1.3.0
+        flowplane.dev/release: 1.4.0
         flowplane.dev/restore-from: ''
     spec:
       serviceAccountName: engine
@@ -261,7 +261,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: engine
-        image: registry.example/engine:1.3.0
+        image: registry.example/engine:1.4.0
         imagePullPolicy: IfNotPresent
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE
@@ -277,13 +277,15 @@ spec:
         - name: FLOWPLANE_ENGINE_MANAGEMENT
           value: 0.0.0.0:9600
         - name: FLOWPLANE_ENGINE_MEMORY_LIMIT
-          value: '160'
+          value: '128'
         - name: FLOWPLANE_ENGINE_TLS_CERTIFICATE
           value: /tls/tls.crt
         - name: FLOWPLANE_ENGINE_TLS_KEY
           value: /tls/tls.key
         - name: FLOWPLANE_ENGINE_TOKEN_KEYS
           value: /token-keys/certs
+        - name: FLOWPLANE_ENGINE_VIEW_DISK
+          value: '256'
         ports:
         - name: grpc
           containerPort: 26500
