@@ -25,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
 .PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes
+.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
@@ -147,13 +147,16 @@ chaos-engine: setup-development ## Check the engine under random faults, alone a
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
 chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
-	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes
+	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases
 
 chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
 
 chaos-nodes: setup-development
 	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py $(ARGS)
+
+chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
+	$(PYTEST) tests/e2e/test_releases.py $(ARGS)
 
 chaos-product: setup-development
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))

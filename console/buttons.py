@@ -24,6 +24,7 @@ _CLUSTER_BUTTONS = {
     Change.RESUME: ("act-resume", "Resume", "cluster_resume", _PRIMARY),
     Change.UNDO_DELETION: ("act-restore", "Undo deletion", "cluster_restore", _PRIMARY),
     Change.UPGRADE: ("act-upgrade", "Upgrade", "cluster_upgrade", _PRIMARY),
+    Change.DOWNGRADE: ("act-downgrade", "Downgrade", "cluster_downgrade", ""),
     Change.RESIZE: ("act-resize", "Resize", "cluster_resize", ""),
     Change.SUSPEND: ("act-suspend", "Suspend", "cluster_suspend", ""),
     Change.REVOKE_ACCESS: ("act-revoke", "Revoke access", "cluster_revoke-access", ""),
@@ -67,7 +68,11 @@ def may_request(detail: ClusterDetail, actor: Actor, change: Change) -> bool:
 
 def for_cluster(detail: ClusterDetail, actor: Actor) -> list[Button]:
     """Return the buttons of a cluster's overview. One query."""
-    has_choice = {Change.UPGRADE: detail.upgrades, Change.RESIZE: selectors.sizes_for(detail.row)}
+    has_choice = {
+        Change.UPGRADE: detail.upgrades,
+        Change.DOWNGRADE: detail.downgrades,
+        Change.RESIZE: selectors.sizes_for(detail.row),
+    }
     table = {change: entry for change, entry in _CLUSTER_BUTTONS.items() if has_choice.get(change, True)}
     return _for_changes(table, detail, actor)
 

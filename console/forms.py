@@ -20,9 +20,8 @@ from console.labels import (
 )
 from console.times import UnreadableTime, parse_time
 from provisioning import policy
-from provisioning.catalogue import version_order
 from provisioning.selectors import BackupDetail, PointInTime
-from provisioning.spec import ClusterRequest
+from provisioning.spec import ClusterRequest, version_order
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
 
@@ -261,6 +260,12 @@ class UpgradeForm(ChoiceForm):
         initial=False,
         help_text="You need this backup to later create a cluster with the previous release and the current data.",
     )
+
+
+class DowngradeForm(UpgradeForm):
+    """The target release of a downgrade, and whether to skip the backup."""
+
+    without_backup = forms.BooleanField(label="Skip the backup before downgrading", required=False, initial=False)
 
 
 class ArchiveForm(ChoiceForm):

@@ -11,9 +11,9 @@ from datetime import datetime
 from typing import Any
 
 from console.times import format_time
-from provisioning.catalogue import version_order
 from provisioning.conditions import TEXTS
 from provisioning.enums import (
+    RELEASE_CHANGES,
     BackupReason,
     BackupState,
     Condition,
@@ -26,6 +26,7 @@ from provisioning.enums import (
 )
 from provisioning.errors import InMaintenance
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
+from provisioning.spec import version_order
 from provisioning.verdicts import Verdict
 from tenants.roles import Permission, Role
 
@@ -70,6 +71,7 @@ LABELS: dict[str, Label] = {
     OperationKind.REVOKE_ACCESS: Label("Revoke access"),
     OperationKind.RESIZE: Label("Resize"),
     OperationKind.UPGRADE: Label("Upgrade"),
+    OperationKind.DOWNGRADE: Label("Downgrade"),
     OperationKind.BACK_UP: Label("Back up"),
     OperationKind.RESTORE_BACKUP: Label("Restore backup"),
     OperationKind.SET_ARCHIVE: Label("Set point-in-time recovery"),
@@ -83,6 +85,7 @@ LABELS: dict[str, Label] = {
     BackupReason.MANUAL: Label("Manual"),
     BackupReason.SCHEDULED: Label("Scheduled"),
     BackupReason.BEFORE_UPGRADE: Label("Before upgrade"),
+    BackupReason.BEFORE_DOWNGRADE: Label("Before downgrade"),
     BackupReason.POINT_IN_TIME: Label("Point in time"),
     Role.OWNER: Label("Owner"),
     Role.ADMIN: Label("Admin"),
@@ -186,13 +189,14 @@ def waits_for_maintenance(operation: OperationDetail) -> bool:
 
 
 def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
-    """Return the title of the operation that follows a cancelled upgrade or restore, or "" for any other.
+    """Return the title of the operation that follows a cancelled rollout, or "" for any other.
 
-    That operation has the same kind as the cancelled one. No other operation moves a release or timeline backwards.
+    That operation has the same kind as the cancelled one. It moves the release or timeline the other way.
     """
-    if kind is OperationKind.UPGRADE and "release" in changes:
+    if kind in RELEASE_CHANGES and "release" in changes:
         before, after = map(version_order, changes["release"])
-        return "Roll back the cancelled upgrade" if after < before else ""
+        is_reversed = after < before if kind is OperationKind.UPGRADE else after > before
+        return f"Roll back the cancelled {kind}" if is_reversed else ""
     if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
         timelines = changes["data_epoch"]
         return "Roll back the cancelled restore" if int(timelines[1]) < int(timelines[0]) else ""

@@ -8,6 +8,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from provisioning.spec import version_order
+
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
 # memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
 # engine's own rules.
@@ -31,20 +33,14 @@ def is_domain(text: str) -> bool:
     return all(DNS_LABEL.fullmatch(label) for label in labels) and not labels[-1].isdigit()
 
 
-def version_order(version: str) -> tuple[list[int], bool, list[str]]:
-    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
-    numbers, _, suffix = version.partition("-")
-    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
-    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
-
-
 @dataclass(frozen=True, slots=True)
 class ReleaseEntry:
-    """An engine release, and the earlier releases whose data it can read."""
+    """An engine release, the earlier releases whose data it can read, and those that can read its data."""
 
     version: str
     upgrades_from: tuple[str, ...] = ()
     rolls_from: tuple[str, ...] = ()
+    downgrades_to: tuple[str, ...] = ()
     is_offered: bool = True
 
 
@@ -95,9 +91,22 @@ RELEASES = (
     ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
     ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
     ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0"), is_offered=False),
-    ReleaseEntry("1.4.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0"), rolls_from=("1.1.0", "1.2.0", "1.3.0")),
+    ReleaseEntry(
+        "1.4.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0"),
+        downgrades_to=("1.3.0",),
+    ),
 )
 CURRENT_RELEASE = RELEASES[-1].version
+# The releases that brought a data format. docs/engine.md has the same list.
+FORMAT_RELEASES = ("1.0.0", "1.1.0", "1.2.0", "1.3.0")
+
+
+def data_format_of(version: str) -> int:
+    """Return the highest known data format that a release can write. A release after this Flowplane may have more."""
+    return sum(version_order(first)[0] <= version_order(version)[0] for first in FORMAT_RELEASES)
+
 
 CHANNELS = (
     ChannelEntry("stable", "Stable", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),

@@ -96,6 +96,7 @@ class OperationKind(OpenEnum):
     REVOKE_ACCESS = "revoke_access"
     RESIZE = "resize"
     UPGRADE = "upgrade"
+    DOWNGRADE = "downgrade"
     BACK_UP = "back_up"
     RESTORE_BACKUP = "restore_backup"
     SET_ARCHIVE = "set_archive"
@@ -160,7 +161,15 @@ class BackupReason(StrEnum):
     MANUAL = "asked_for"
     SCHEDULED = "scheduled"
     BEFORE_UPGRADE = "before_upgrade"
+    BEFORE_DOWNGRADE = "before_downgrade"
     POINT_IN_TIME = "point_in_time"
+
+
+# The operations that change a cluster's release, each with the reason of the backup that it takes first.
+RELEASE_CHANGES = {
+    OperationKind.UPGRADE: BackupReason.BEFORE_UPGRADE,
+    OperationKind.DOWNGRADE: BackupReason.BEFORE_DOWNGRADE,
+}
 
 
 class BackupState(OpenEnum):

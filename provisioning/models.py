@@ -152,7 +152,7 @@ class Size(models.Model):
 
 
 class Release(models.Model):
-    """An engine release, and the releases that can be upgraded to it."""
+    """An engine release, the releases that can be upgraded to it, and those that it can be downgraded to."""
 
     version = models.CharField(primary_key=True, max_length=20)
     licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
@@ -165,6 +165,13 @@ class Release(models.Model):
         db_default=[],
         blank=True,
         help_text="The releases from which a rolling upgrade, one node at a time, is possible.",
+    )
+    downgrades_to = ArrayField(
+        models.CharField(max_length=20),
+        default=list,
+        db_default=[],
+        blank=True,
+        help_text="Earlier releases that can read everything this release writes, backups included.",
     )
     is_offered = models.BooleanField(default=True, verbose_name="available")
 
@@ -305,7 +312,7 @@ class Cluster(OwnedByOrganization):
     partitions = models.PositiveSmallIntegerField()
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
-    # The release before the upgrade; set only while an upgrade is in progress.
+    # The release before an upgrade or downgrade; set only while that is in progress.
     previous_release = models.ForeignKey(
         Release,
         null=True,

@@ -35,10 +35,10 @@ class Deletion(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """An upgrade or restore that has not finished.
+    """An upgrade, downgrade or restore that has not finished.
 
     Attributes:
-        previous_release: the release before an upgrade; "" for a restore.
+        previous_release: the release before an upgrade or downgrade; "" for a restore.
         is_committed: the engine was healthy, and its rollback data is being deleted.
         has_failed_irreversibly: an upgrade failed and cannot be rolled back. Only a restore depends on this, and it
             costs two queries, so only `selectors.load_situation` sets it.

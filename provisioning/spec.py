@@ -5,6 +5,7 @@ Pure: no Django, no clock, no input or output.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -61,6 +62,13 @@ def is_managed(release: str) -> bool:
     Flowplane never starts or changes one. It stops or deletes one only when its owner requests that.
     """
     return release.startswith(MANAGED_RELEASES)
+
+
+def version_order(version: str) -> tuple[list[int], bool, list[str]]:
+    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
+    numbers, _, suffix = version.partition("-")
+    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
+    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
 
 
 FIRST_ARCHIVING_RELEASE = "1.2.0"

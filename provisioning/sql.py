@@ -161,6 +161,12 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
         WHERE member.channel_id = cluster.channel_id AND following.is_offered
             AND following.upgrades_from @> ARRAY[cluster.release_id]
     ),
+    ARRAY(
+        SELECT earlier.version FROM provisioning_release AS own
+        JOIN provisioning_release AS earlier ON earlier.version = ANY(own.downgrades_to)
+        JOIN provisioning_channel_releases AS member ON member.release_id = earlier.version
+        WHERE own.version = cluster.release_id AND member.channel_id = cluster.channel_id AND earlier.is_offered
+    ),
     (SELECT created_at FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
      AND as_of IS NULL AND {is_own_backup} = {is_managed} ORDER BY number DESC LIMIT 1),
     CASE WHEN cluster.former_engine_state = '' AND {is_managed} THEN 0 ELSE (

@@ -1,8 +1,8 @@
-"""The engine's release that Flowplane brings, and the later ones that tests make from the same code."""
+"""The engine's release that Flowplane brings, the one before it, and later ones that tests make from its code."""
 
-from provisioning.catalogue import CURRENT_RELEASE
+from provisioning.catalogue import CURRENT_RELEASE, RELEASES
 
-__all__ = ["BROKEN_RELEASE", "CURRENT_RELEASE", "LATER_RELEASE", "patch_release"]
+__all__ = ["BROKEN_RELEASE", "CURRENT_RELEASE", "LATER_RELEASE", "PREVIOUS_COMMIT", "PREVIOUS_RELEASE", "patch_release"]
 
 
 def patch_release(steps: int) -> str:
@@ -11,5 +11,8 @@ def patch_release(steps: int) -> str:
     return f"{line}.{int(patch) + steps}"
 
 
+PREVIOUS_RELEASE = RELEASES[-2].version
+# The last commit of that release.
+PREVIOUS_COMMIT = "4de1548"
 LATER_RELEASE = patch_release(1)
 BROKEN_RELEASE = patch_release(2)

@@ -189,7 +189,7 @@ class ReleaseAdmin(CatalogueAdmin):
     """Engine releases."""
 
     form = ReleaseForm
-    list_display = ("version", "upgrades_from", "rolls_from", "available")
+    list_display = ("version", "upgrades_from", "rolls_from", "downgrades_to", "available")
     list_filter = ("is_offered",)
     available = yes_or_no("is_offered", "available")
 

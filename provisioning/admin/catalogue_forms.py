@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import ClassVar
 
 from provisioning import layouts
-from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, is_domain, version_order
+from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, data_format_of, is_domain
 from provisioning.models import Channel, Release
-from provisioning.spec import is_managed
+from provisioning.spec import is_managed, version_order
 from tenants.admin.base import ChangeForm
 
 
@@ -89,6 +89,8 @@ class ReleaseForm(AvailabilityForm):
         if self.changes("upgrades_from", "rolls_from"):
             for source in sorted(set(self.value_of("rolls_from")) - set(self.value_of("upgrades_from"))):
                 self.refuse("rolls_from", f"{source} is not among the releases that it upgrades from.")
+        if self.changes("version", "upgrades_from", "downgrades_to") and "version" not in self.errors:
+            self._check_downgrades(version)
         if self.changes("version", "is_offered") and not self.value_of("is_offered") and is_managed(version):
             for channel in Channel.objects.filter(default_release=version):
                 self.refuse("is_offered", f"It is the default of the channel “{channel}”. Choose another there first.")
@@ -103,7 +105,16 @@ class ReleaseForm(AvailabilityForm):
             elif is_managed(source) != is_managed(version):
                 self.refuse("upgrades_from", f"{source} is a different engine, whose data {version} cannot open.")
             elif version_order(source) >= version_order(version):
-                self.refuse("upgrades_from", f"{source} is not earlier than {version}. Downgrades are not supported.")
+                self.refuse("upgrades_from", f"{source} is not earlier than {version}.")
+
+    def _check_downgrades(self, version: str) -> None:
+        # A failed downgrade rolls back by an upgrade, so that path must exist.
+        sources = self.value_of("upgrades_from")
+        for target in self.value_of("downgrades_to"):
+            if target not in sources:
+                self.refuse("downgrades_to", f"{target} is not among the releases that it upgrades from.")
+            elif data_format_of(target) < data_format_of(version):
+                self.refuse("downgrades_to", f"{version} can write a data format that {target} cannot read.")
 
 
 class ChannelForm(ChangeForm):

@@ -11,7 +11,6 @@ from django.db.models.functions import Now
 from django.utils.timesince import timesince
 
 from provisioning.admin import status
-from provisioning.catalogue import version_order
 from provisioning.enums import (
     OPEN_STATES,
     ConditionStatus,
@@ -24,7 +23,7 @@ from provisioning.enums import (
     label_of,
 )
 from provisioning.models import IS_MANAGED, Channel, Cluster, ClusterQuerySet, Operation, OperationStep, Release
-from provisioning.spec import Lifecycle
+from provisioning.spec import Lifecycle, version_order
 
 
 @dataclass(frozen=True, slots=True)

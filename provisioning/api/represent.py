@@ -37,6 +37,7 @@ def cluster(view: ClusterDetail) -> dict[str, Any]:
         "is_managed": view.is_managed,
         "former_engine": _former_engine(view.former_engine) if view.former_engine else None,
         "upgrades": list(view.upgrades),
+        "downgrades": list(view.downgrades),
         "partitions": row.partitions,
         "size": {
             "brokers": row.size.nodes,
@@ -238,6 +239,7 @@ def catalogue(options: Catalogue) -> dict[str, Any]:
                     {
                         "version": release.version,
                         "upgrades_from": release.upgrades_from,
+                        "downgrades_to": release.downgrades_to,
                         "licence": release.licence,
                         "licence_allows": "Any stage and any use.",
                         "serves_rest": serves_rest(release.version),

@@ -140,6 +140,15 @@ class Upgrade(StrictSerializer):
     )
 
 
+class Downgrade(StrictSerializer):
+    """The release to downgrade to. It must be one of the cluster's `downgrades`."""
+
+    release = serializers.CharField(max_length=_MAX_TEXT)
+    without_backup = serializers.BooleanField(
+        required=False, default=False, help_text="If true, skip the backup before the downgrade."
+    )
+
+
 class NewEngineStart(StrictSerializer):
     """The cluster's size on the new engine."""
 
@@ -262,6 +271,9 @@ class ClusterSchema(serializers.Serializer[Any]):
     upgrades = serializers.ListField(
         child=serializers.CharField(), help_text="Releases in its channel that it can be upgraded to now."
     )
+    downgrades = serializers.ListField(
+        child=serializers.CharField(), help_text="Releases in its channel that it can be downgraded to now."
+    )
     partitions = serializers.IntegerField()
     size = SizeSchema()
     lifecycle = serializers.ChoiceField(choices=[item.value for item in Lifecycle])
@@ -309,7 +321,7 @@ class BackupSchema(serializers.Serializer[Any]):
     reason = serializers.ChoiceField(choices=[item.value for item in BackupReason])
     state = serializers.ChoiceField(choices=[item.value for item in BackupState])
     release = serializers.CharField(
-        help_text="The release that wrote the backup. Restoring needs this release or one that upgrades from it."
+        help_text="The release that wrote the backup. Restoring needs it, or one that it upgrades or downgrades to."
     )
     is_of_former_engine = serializers.BooleanField(help_text="If true, it can be kept or deleted, but not restored.")
     brokers = serializers.IntegerField()
@@ -345,7 +357,7 @@ class PointInTimeSchema(serializers.Serializer[Any]):
     """A time that can be restored."""
 
     as_of = serializers.DateTimeField()
-    release = serializers.CharField(help_text="Restoring needs this release or one that upgrades from it.")
+    release = serializers.CharField(help_text="Restoring needs it, or one that it upgrades or downgrades to.")
     partitions = serializers.IntegerField()
     counts = CountsSchema(allow_null=True, help_text="Null if the engine recorded none.")
 
@@ -510,6 +522,9 @@ class ReleaseSchema(serializers.Serializer[Any]):
     licence_allows = serializers.CharField()
     upgrades_from = serializers.ListField(
         child=serializers.CharField(), help_text="The releases that can be upgraded to this one."
+    )
+    downgrades_to = serializers.ListField(
+        child=serializers.CharField(), help_text="The earlier releases that can read this one's data and backups."
     )
     serves_rest = serializers.BooleanField(help_text="Whether its clusters have `endpoint.rest`: from 1.3.0 on.")
 

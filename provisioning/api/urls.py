@@ -20,6 +20,7 @@ urlpatterns = [
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),
     path(f"{_CLUSTER}/upgrade", views.UpgradeView.as_view(), name="cluster-upgrade"),
+    path(f"{_CLUSTER}/downgrade", views.DowngradeView.as_view(), name="cluster-downgrade"),
     path(f"{_CLUSTER}/start-on-new-engine", views.StartOnNewEngineView.as_view(), name="cluster-start-on-new-engine"),
     path(f"{_CLUSTER}/stop-former-engine", views.StopFormerEngineView.as_view(), name="cluster-stop-former-engine"),
     path(f"{_CLUSTER}/delete-former-data", views.DeleteFormerDataView.as_view(), name="cluster-delete-former-data"),

@@ -188,7 +188,7 @@ class ResizeView(ClusterActionView):
     "upgrade_cluster",
     "Upgrade a cluster to a later release",
     "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "
-    "not healthy on the new release in time. Once it is healthy, the upgrade cannot be undone.",
+    "not healthy on the new release in time. After that, only a release in the cluster's `downgrades` is a way back.",
     schemas.Upgrade,
 )
 class UpgradeView(ClusterActionView):
@@ -196,6 +196,20 @@ class UpgradeView(ClusterActionView):
 
     service = staticmethod(services.upgrade_cluster)
     body = schemas.Upgrade
+
+
+@describe_action(
+    "downgrade_cluster",
+    "Downgrade a cluster to an earlier release",
+    "The cluster keeps all its data. A backup is taken first, unless `without_backup` is true. The cluster rolls back "
+    "automatically if the engine is not healthy on the earlier release in time.",
+    schemas.Downgrade,
+)
+class DowngradeView(ClusterActionView):
+    """Downgrades a cluster."""
+
+    service = staticmethod(services.downgrade_cluster)
+    body = schemas.Downgrade
 
 
 @describe_action(

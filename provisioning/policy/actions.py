@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
-from provisioning.enums import OperationKind, PauseReason, StepKind
+from provisioning.enums import RELEASE_CHANGES, OperationKind, PauseReason, StepKind
 from provisioning.errors import (
     BackupFailed,
     DataDamaged,
@@ -61,7 +61,7 @@ class Reconciliation:
 
     @property
     def is_rollout(self) -> bool:
-        """Whether the open operation is an upgrade or restore that can still be rolled back."""
+        """Whether the open operation is an upgrade, downgrade or restore that can still be rolled back."""
         rollout = self.situation.rollout
         return rollout is not None and not rollout.is_committed and self.situation.operation in ROLLOUT_KINDS
 
@@ -138,7 +138,7 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
         case TakeBackup() if observed.backup is TaskState.FAILED:
             return BackupFailed(observed.backup_detail)
         case StopEngine():
-            return _downgrade(known)
+            return _unrequested_downgrade(known)
         case StartEngine():
             return _missing_data(known) or _start_refusal(known)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
@@ -151,15 +151,17 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
             return None
 
 
-def _downgrade(known: Reconciliation) -> ReconcilePaused | None:
-    """Refuse to stop an engine that is newer than the desired release, because that release cannot read its data.
+def _unrequested_downgrade(known: Reconciliation) -> ReconcilePaused | None:
+    """Refuse to stop an engine that is newer than the desired release, because that release may not read its data.
 
     This happens when Flowplane's database was restored from a copy that predates an upgrade.
     """
     desired, observed = known.desired, known.observed
     if desired.size.nodes > 1 or observed.keeps_previous or desired.lifecycle is not Lifecycle.RUNNING:
         return None
-    readable = ("", desired.release.version, *desired.release.upgrades_from)
+    # A requested downgrade was checked against the catalogue.
+    rollout = known.situation.rollout
+    readable = ("", desired.release.version, *desired.release.upgrades_from, rollout and rollout.previous_release)
     unreadable = [node.release for node in observed.nodes if node.has_desired_data and node.release not in readable]
     if not unreadable:
         return None
@@ -216,8 +218,9 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
 
 def _rollout_error(known: Reconciliation, reason: str) -> UpgradeFailed | RestoreFailed:
     rollout = known.situation.rollout
-    if known.situation.operation is not OperationKind.UPGRADE or rollout is None:
+    if known.situation.operation not in RELEASE_CHANGES or rollout is None:
         return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.")
-    # A cluster with replicas keeps no copy: the previous release continues on the same data.
-    data = "with its previous data" if known.desired.size.replication_factor == 1 else "and keeps its data"
+    # Only a single node's upgrade keeps a copy. Otherwise the previous release continues on the same data.
+    has_copy = known.desired.size.replication_factor == 1 and known.situation.operation is OperationKind.UPGRADE
+    data = "with its previous data" if has_copy else "and keeps its data"
     return UpgradeFailed(f"{reason} The cluster is rolled back to {rollout.previous_release}, {data}.")

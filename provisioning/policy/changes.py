@@ -20,7 +20,7 @@ from provisioning.errors import (
 )
 from provisioning.policy.archives import archiving_refusal
 from provisioning.situation import Deletion, Situation
-from provisioning.spec import Lifecycle
+from provisioning.spec import Lifecycle, version_order
 from tenants.roles import Permission
 
 
@@ -38,6 +38,7 @@ class Change(StrEnum):
     RESUME = auto()
     RESIZE = auto()
     UPGRADE = auto()
+    DOWNGRADE = auto()
     BACK_UP = auto()
     RESTORE_BACKUP = auto()
     SET_ARCHIVE = auto()
@@ -64,13 +65,13 @@ def permission_for_change(change: Change) -> Permission:
 def change_refusal(change: Change, situation: Situation, *, release: str = "") -> ControlPlaneError | None:
     """Return why the cluster refuses this change now, or None.
 
-    A request for the state that the cluster already has is accepted, so that tools can repeat it. For an upgrade, that
-    depends on the requested `release`.
+    A request for the state that the cluster already has is accepted, so that tools can repeat it. For an upgrade or
+    downgrade, that depends on the requested `release`.
     """
     if refusal := _excluded(change, situation):
         return refusal
-    is_upgrading = situation.rollout is not None and bool(situation.rollout.previous_release)
-    if change is Change.UPGRADE and release == situation.release and not is_upgrading:
+    is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
+    if change in (Change.UPGRADE, Change.DOWNGRADE) and release == situation.release and not is_changing_release:
         return None
     return next(filter(None, (rule(situation) for rule in _RULES.get(change, ()))), None)
 
@@ -129,7 +130,8 @@ def _no_rollout(situation: Situation) -> OperationInProgress | None:
     if rollout is None:
         return None
     previous = rollout.previous_release
-    what = f"The upgrade from {previous} to {situation.release}" if previous else "The restore of a backup"
+    direction = "upgrade" if version_order(previous) < version_order(situation.release) else "downgrade"
+    what = f"The {direction} from {previous} to {situation.release}" if previous else "The restore of a backup"
     if situation.operation is not None:
         return OperationInProgress(f"{what} is in progress. Wait for it to finish, or cancel it while you still can.")
     last_resort = " If it cannot be cancelled, restore a backup." if previous else ""
@@ -243,6 +245,7 @@ _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]
     Change.RESUME: (_no_rollout,),
     Change.RESIZE: (_no_rollout,),
     Change.UPGRADE: (_no_rollout, _healthy("upgraded")),
+    Change.DOWNGRADE: (_no_rollout, _healthy("downgraded")),
     Change.BACK_UP: (_no_rollout, _healthy("backed up"), _idle),
     Change.RESTORE_BACKUP: (_no_rollout_unless_failed,),
     Change.SET_ARCHIVE: (_able_to_archive, _former_engine_not_stopping, _no_rollout),

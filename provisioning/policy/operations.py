@@ -21,7 +21,7 @@ class Control(StrEnum):
 
 
 # Operations that are rolled back unless the cluster becomes healthy.
-ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
+ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.DOWNGRADE, OperationKind.RESTORE_BACKUP})
 
 # The operations that can be cancelled, each with the change that does it. A backup only has to stop.
 _OPPOSITES: dict[OperationKind, Change | None] = {
@@ -31,6 +31,7 @@ _OPPOSITES: dict[OperationKind, Change | None] = {
     OperationKind.DELETE: Change.UNDO_DELETION,
     OperationKind.RESIZE: Change.ROLL_BACK,
     OperationKind.UPGRADE: Change.ROLL_BACK,
+    OperationKind.DOWNGRADE: Change.ROLL_BACK,
     OperationKind.RESTORE_BACKUP: Change.ROLL_BACK,
     OperationKind.BACK_UP: None,
 }

@@ -15,7 +15,6 @@ from django.db.models.functions import Now
 
 from common.errors import NotFound
 from provisioning import conditions, sql
-from provisioning.catalogue import version_order
 from provisioning.conditions import archive_warning
 from provisioning.enums import (
     Condition,
@@ -32,6 +31,7 @@ from provisioning.situation import Situation
 from provisioning.spec import (
     Lifecycle,
     is_managed,
+    version_order,
 )
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
@@ -76,8 +76,8 @@ class FormerEngineDetail:
 class ClusterDetail:
     """A cluster's row, with the values that are derived on read.
 
-    `upgrades` are the releases in its channel that it can upgrade to now. `backed_up_at` is when its newest completed
-    backup started.
+    `upgrades` and `downgrades` are the releases in its channel that it can move to now. `backed_up_at` is when its
+    newest completed backup started.
     """
 
     row: Cluster
@@ -86,6 +86,7 @@ class ClusterDetail:
     conditions: Sequence[Condition]
     current_operation_id: UUID | None
     upgrades: Sequence[str]
+    downgrades: Sequence[str]
     backed_up_at: datetime | None
     last_drill: DrillResult | None
     former_engine: FormerEngineDetail | None
@@ -215,7 +216,7 @@ def _build_cluster(values: Sequence[Any]) -> Cluster:
     row, *related = (cast(Any, sql.read_instance(model, rest)) for _, model in _CLUSTER_TABLES)
     for (name, _), other in zip(_CLUSTER_TABLES[1:], related, strict=True):
         setattr(row, name, other)
-    row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, *backup_values = rest
+    row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, row.downgrades, *backup_values = rest
     row.backed_up_at, row.former_backups, *drill = backup_values
     row.last_drill = DrillResult(*drill) if drill[0] else None
     return cast(Cluster, row)
@@ -223,15 +224,16 @@ def _build_cluster(values: Sequence[Any]) -> Cluster:
 
 def _cluster_detail(row: Cluster) -> ClusterDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
-    # Only one upgrade can be in progress.
-    may_upgrade = not row.previous_release_id and is_managed(row.release_id)
+    # Only one upgrade or downgrade can be in progress.
+    may_move = not row.previous_release_id and is_managed(row.release_id)
     return ClusterDetail(
         row,
         situation=situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind),
         phase=phase_of(row),
         conditions=conditions.from_json(row.conditions),
         current_operation_id=annotated.open_operation_id,
-        upgrades=sorted(annotated.upgrades, key=version_order) if may_upgrade else (),
+        upgrades=sorted(annotated.upgrades, key=version_order) if may_move else (),
+        downgrades=sorted(annotated.downgrades, key=version_order, reverse=True) if may_move else (),
         backed_up_at=annotated.backed_up_at,
         last_drill=annotated.last_drill,
         former_engine=former_engine_of(row, annotated.former_backups),

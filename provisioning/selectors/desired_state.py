@@ -35,7 +35,7 @@ def lifecycle_at(row: Cluster, now: datetime) -> Lifecycle:
 
 
 def desired_of(
-    row: Cluster, *, lifecycle: Lifecycle, backup: int | None = None, is_before_upgrade: bool = False
+    row: Cluster, *, lifecycle: Lifecycle, backup: int | None = None, is_before_release_change: bool = False
 ) -> DesiredCluster:
     """Return the desired state with the given lifecycle.
 
@@ -43,10 +43,11 @@ def desired_of(
 
     Args:
         backup: the number of a pending backup.
-        is_before_upgrade: that backup precedes an upgrade. The previous release stays desired until it completes.
+        is_before_release_change: that backup precedes an upgrade or downgrade. The previous release stays desired
+            until it completes.
     """
     release = row.release
-    if is_before_upgrade and row.previous_release is not None:
+    if is_before_release_change and row.previous_release is not None:
         release = row.previous_release
     return DesiredCluster(
         cluster_id=row.pk,

@@ -13,7 +13,7 @@ from django.db.models.functions import Now
 
 from provisioning import conditions, policy
 from provisioning.enums import (
-    BackupReason,
+    RELEASE_CHANGES,
     BackupState,
     Condition,
     ConditionStatus,
@@ -52,7 +52,7 @@ class ReconcileInput:
 
     @property
     def awaits_upgrade_backup(self) -> bool:
-        """Whether an upgrade is waiting for its backup, so that `desired` still has the previous release."""
+        """Whether an upgrade or downgrade is waiting for its backup, so that `desired` has the previous release."""
         return self.desired.release.version != self.row.release_id
 
     @property
@@ -97,7 +97,7 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         row,
         lifecycle=lifecycle_at(row, annotated.now),
         backup=annotated.pending_backup_number,
-        is_before_upgrade=annotated.pending_backup_reason == BackupReason.BEFORE_UPGRADE,
+        is_before_release_change=annotated.pending_backup_reason in RELEASE_CHANGES.values(),
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
     attempts = Attempts(

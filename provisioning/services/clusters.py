@@ -18,7 +18,16 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import policy, workqueue
 from provisioning import selectors as read
-from provisioning.enums import OPEN_STATES, BackupReason, OperationKind, OperationState, StepKind, StepState, label_of
+from provisioning.enums import (
+    OPEN_STATES,
+    RELEASE_CHANGES,
+    BackupReason,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+    label_of,
+)
 from provisioning.errors import (
     StaleGeneration,
 )
@@ -27,6 +36,7 @@ from provisioning.policy import Change, Control
 from provisioning.services import drills, former_validation, orphans
 from provisioning.services.backups import delete_backup, purge_backups, request_backup
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
+from provisioning.services.release_changes import can_change_back, validate_release_change
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.undo import (
     DRILL_UNDO_TEXT,
@@ -53,7 +63,6 @@ from provisioning.services.validation import (
     validate_suspend,
     validate_undo_deletion,
     validate_update,
-    validate_upgrade,
 )
 from provisioning.situation import Situation
 from provisioning.spec import ClusterRequest, is_managed
@@ -110,6 +119,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         operation = _run_as_preview(change, arguments)
         steps = [StepKind(step.kind) for step in operation.steps.all()]
         is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
+        has_way_back = can_change_back(operation.cluster)
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
@@ -128,11 +138,11 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     usual = read.paces_of(operation.organization_id)
     paces = [usual[step] for step in steps]
     is_archiving = operation.cluster.archive_days > 0
-    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=is_archiving)
+    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=is_archiving, has_way_back=has_way_back)
     return Preview(
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),
-        is_reversible=is_reversible(kind, steps, operation.changes),
+        is_reversible=is_reversible(kind, steps, operation.changes, has_way_back=has_way_back),
         is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
@@ -247,8 +257,27 @@ def upgrade_cluster(
         NotAvailable: the engine is not healthy.
         OperationInProgress: an upgrade or restore must finish first.
     """
-    validator = validate_upgrade(release, without_backup=without_backup)
+    validator = validate_release_change(OperationKind.UPGRADE, release, without_backup=without_backup)
     return _apply_change(actor, cluster_id, expected_generation, Change.UPGRADE, validator, release=release)
+
+
+def downgrade_cluster(
+    *,
+    actor: Actor,
+    cluster_id: UUID,
+    release: str,
+    expected_generation: int | None = None,
+    without_backup: bool = False,
+) -> Operation:
+    """Back up a cluster and move it to an earlier release, with all its data. It rolls back like an upgrade.
+
+    Raises:
+        UnsupportedChange: the release may not be able to read the cluster's data.
+        NotAvailable: the engine is not healthy.
+        OperationInProgress: a rollout must finish first.
+    """
+    validator = validate_release_change(OperationKind.DOWNGRADE, release, without_backup=without_backup)
+    return _apply_change(actor, cluster_id, expected_generation, Change.DOWNGRADE, validator, release=release)
 
 
 def back_up_cluster(
@@ -408,8 +437,7 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     operation = _lock_operation(actor, operation_id, Control.RETRY)
     row = operation.cluster
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
-        is_manual = operation.kind == OperationKind.BACK_UP
-        request_backup(row, BackupReason.MANUAL if is_manual else BackupReason.BEFORE_UPGRADE)
+        request_backup(row, RELEASE_CHANGES.get(OperationKind(operation.kind), BackupReason.MANUAL))
     had_deadline = row.rollout_deadline is not None
     make_due(row)
     if had_deadline:
@@ -450,7 +478,7 @@ def _apply_change(
 
     Args:
         former_validator: replaces `validator` for a cluster on a former engine.
-        release: the target of an upgrade.
+        release: the target of an upgrade or downgrade.
     """
     row, situation = _lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
     change = former_validator(row) if former_validator and not situation.is_managed else validator(row)

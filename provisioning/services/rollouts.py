@@ -1,4 +1,4 @@
-"""Rollouts: upgrades and restores, which can be rolled back until the engine is healthy."""
+"""Rollouts: upgrades, downgrades and restores, which can be rolled back until the engine is healthy."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
     match OperationKind(operation.kind):
-        case OperationKind.UPGRADE:
+        case OperationKind.UPGRADE | OperationKind.DOWNGRADE:
             return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
         case OperationKind.RESTORE_BACKUP:
             # Only changed fields are recorded. The source is absent if the same backup was restored twice.

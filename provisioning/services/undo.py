@@ -9,7 +9,7 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.enums import OperationKind, StepKind
+from provisioning.enums import RELEASE_CHANGES, OperationKind, StepKind
 from provisioning.models import Cluster, Operation
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange
@@ -17,13 +17,12 @@ from provisioning.spec import Lifecycle
 from tenants import services as tenancy
 
 # Changes that can be rolled back, because their previous state is recorded and still exists.
-REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
+REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, *RELEASE_CHANGES, OperationKind.RESTORE_BACKUP})
 
 # Changes that cannot be undone once completed.
 _IRREVERSIBLE_KINDS = frozenset(
     {
         OperationKind.REVOKE_ACCESS,
-        OperationKind.UPGRADE,
         OperationKind.RESTORE_BACKUP,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
@@ -65,14 +64,13 @@ _ARCHIVED_RESTORE_UNDO_TEXT = (
 _SHORTER_ARCHIVE_UNDO_TEXT = (
     "You can change the setting back, but {} permanently deleted. Backups are kept, also those of a point in time."
 )
-_UPGRADE_UNDO_TEXT = (
-    "You can cancel the upgrade until the engine is healthy on the new release. If it is not healthy in time, the "
-    "cluster rolls back automatically to the previous release. A completed upgrade cannot be undone, "
-    "because engine data cannot be downgraded."
+_RELEASE_CANCEL_TEXT = (
+    "You can cancel the {kind} until the engine is healthy on the new release. If it is not healthy in time, the "
+    "cluster rolls back automatically to the previous release."
 )
-_ROLLING_UPGRADE_UNDO_TEXT = (
-    "You can cancel the upgrade until all nodes are healthy on the new release. If one is not healthy in time, the "
-    "cluster rolls back automatically, one node at a time, and keeps its data. A completed upgrade cannot be undone."
+_ROLLING_CANCEL_TEXT = (
+    "You can cancel the {kind} until all nodes are healthy on the new release. If one is not healthy in time, the "
+    "cluster rolls back automatically, one node at a time, and keeps its data."
 )
 _UPGRADE_BACKUP_TEXT = " You can create a new cluster on the previous release from the backup taken before the upgrade."
 
@@ -101,8 +99,10 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     return validate
 
 
-def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes) -> bool:
-    """Return whether a change can be undone after it has completed."""
+def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, has_way_back: bool) -> bool:
+    """Return whether a change can be undone after it has completed. `has_way_back` says so for a change of release."""
+    if kind in RELEASE_CHANGES:
+        return has_way_back
     is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
@@ -117,8 +117,12 @@ def _shortens_archive(changes: Changes) -> bool:
     return bool(after < (before or 0))
 
 
-def describe_undo(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, is_archiving: bool) -> str:
+def describe_undo(
+    kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, is_archiving: bool, has_way_back: bool
+) -> str:
     """Return the user-facing text that explains how a change can be undone, and until when."""
+    if kind in RELEASE_CHANGES:
+        return _describe_release_undo(kind, steps, changes["release"][0], has_way_back=has_way_back)
     if _shortens_archive(changes):
         return _SHORTER_ARCHIVE_UNDO_TEXT.format(
             "the times before the new retention are" if is_archiving else "the log archive is"
@@ -130,6 +134,15 @@ def describe_undo(kind: OperationKind, steps: Sequence[StepKind], changes: Chang
     return _describe_undo_by_kind(kind, steps)
 
 
+def _describe_release_undo(kind: OperationKind, steps: Sequence[StepKind], previous: str, *, has_way_back: bool) -> str:
+    text = (_ROLLING_CANCEL_TEXT if StepKind.ROLLING_RESTART in steps else _RELEASE_CANCEL_TEXT).format(kind=kind)
+    if has_way_back:
+        opposite = OperationKind.DOWNGRADE if kind is OperationKind.UPGRADE else OperationKind.UPGRADE
+        return f"{text} After that, you can {opposite} the cluster to {previous} with all its data."
+    has_backup = kind is OperationKind.UPGRADE and StepKind.TAKE_BACKUP in steps
+    return f"{text} A completed {kind} cannot be undone.{_UPGRADE_BACKUP_TEXT if has_backup else ''}"
+
+
 def _describe_undo_by_kind(kind: OperationKind, steps: Sequence[StepKind]) -> str:
     match kind:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
@@ -138,9 +151,6 @@ def _describe_undo_by_kind(kind: OperationKind, steps: Sequence[StepKind]) -> st
             return "Undo the deletion while its undo window is open."
         case OperationKind.DELETE:
             return "The cluster’s data and all its backups are deleted immediately."
-        case OperationKind.UPGRADE:
-            text = _ROLLING_UPGRADE_UNDO_TEXT if StepKind.ROLLING_RESTART in steps else _UPGRADE_UNDO_TEXT
-            return text + (_UPGRADE_BACKUP_TEXT if StepKind.TAKE_BACKUP in steps else "")
         case _:
             return _UNDO_TEXTS[kind]
 

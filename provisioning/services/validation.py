@@ -97,7 +97,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     )
     row.partitions = row.size.partitions
     if request.from_backup is None:
-        row.release = release or _get_release(row.channel, request.release)
+        row.release = release or get_release(row.channel, request.release)
     else:
         backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
         _set_source_backup(row, backup, request.release)
@@ -140,7 +140,7 @@ def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
 
     Choosing a later release tests an upgrade. All regions share one backup store, so any region works.
     """
-    row.release = _get_release(row.channel, version or _default_release_for(backup, row.channel))
+    row.release = get_release(row.channel, version or _default_release_for(backup, row.channel))
     _require_readable(backup, row.release)
     _require_layout(backup, row.size)
     row.timeline, row.data_source = 1, backup
@@ -164,8 +164,8 @@ def _lock_usable_backup(organization_id: UUID, backup_id: UUID, use: policy.Back
 
 
 def _require_readable(backup: Backup, release: Release) -> None:
-    """Require the release that wrote the backup, or one that upgrades from it."""
-    if backup.release_id not in (release.pk, *release.upgrades_from):
+    """Require the release that wrote the backup, one that upgrades from it, or one that it downgrades to."""
+    if backup.release_id not in (release.pk, *release.upgrades_from) and release.pk not in backup.release.downgrades_to:
         raise BackupNotUsable(
             f"The backup was taken with release {backup.release_id}, and {release.pk} cannot read it. Choose the same "
             "release or one that upgrades from it.",
@@ -208,7 +208,7 @@ def _get_catalogue_row(model: type[Any], slug: str, field: str, **filters: Any) 
     return row
 
 
-def _get_release(channel: Channel, version: str) -> Release:
+def get_release(channel: Channel, version: str) -> Release:
     if not version:
         return channel.default_release
     releases = {release.version: release for release in channel.releases.filter(is_offered=True)}
@@ -243,12 +243,12 @@ def _name_taken(name: str) -> NameTaken:
 def simulate_creation(row: Cluster) -> tuple[StepKind, ...]:
     """Return the steps that creating this cluster is expected to take."""
     observed = ObservedCluster(
-        release=_guess_release_state(row.region, row.release), data=TaskState.ABSENT if row.timeline else TaskState.DONE
+        release=guess_release_state(row.region, row.release), data=TaskState.ABSENT if row.timeline else TaskState.DONE
     )
     return planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), observed)
 
 
-def _guess_release_state(region: Region, release: Release) -> ReleaseState:
+def guess_release_state(region: Region, release: Release) -> ReleaseState:
     """Guess whether a region has a release. Local regions always do; others probably do if it has run there."""
     if region.backend == "local":
         return ReleaseState.READY
@@ -375,41 +375,6 @@ def _require_same_partitions(row: Cluster, size: Size) -> None:
             else "Create a new cluster of that size and move your processes to it."
         ),
         field="plan_type",
-    )
-
-
-def validate_upgrade(version: str, *, without_backup: bool) -> ChangeValidator:
-    """Return a validator for an upgrade, which starts with a backup unless `without_backup` is set."""
-
-    def validate(row: Cluster) -> ValidatedChange:
-        if version == row.release_id and row.previous_release_id is None:
-            return ValidatedChange(OperationKind.UPGRADE, {}, {}, steps=())
-        release = _get_release(row.channel, version)
-        _require_upgrade_path(row.release, release)
-        before = replace(read.last_observed(row), release=_guess_release_state(row.region, release))
-        previous = row.release
-        row.release = release
-        steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
-        row.release = previous
-        fields = {"release": release, "previous_release": previous, **rollouts.START_FIELDS}
-        changes = describe_changes(row, {"release": release})
-        if without_backup:
-            return ValidatedChange(OperationKind.UPGRADE, fields, changes, steps)
-        return ValidatedChange(
-            OperationKind.UPGRADE, fields, changes, (StepKind.TAKE_BACKUP, *steps), BackupReason.BEFORE_UPGRADE
-        )
-
-    return validate
-
-
-def _require_upgrade_path(current: Release, target: Release) -> None:
-    if current.pk in target.upgrades_from:
-        return
-    paths = ", ".join(sorted(target.upgrades_from))
-    support = f"only supports upgrades from {paths}" if paths else "supports no upgrades from other releases"
-    raise UnsupportedChange(
-        f"This cluster runs {current.pk}, and {target.pk} {support}. Engine data cannot be downgraded.",
-        field="release",
     )
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from tests.architecture.conftest import TenantResources
 from tests.architecture.routes import Route
-from tests.engine_releases import LATER_RELEASE
+from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
 
 # Valid bodies, so that only the role can cause a rejection.
@@ -20,6 +20,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": LATER_RELEASE},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/downgrade"): {"release": PREVIOUS_RELEASE},
     ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
 }
 

@@ -20,9 +20,9 @@ from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import RestClient, WebClient, set_role
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person
-from tests.provisioning.rows import make_healthy, put_on_former_engine
+from tests.provisioning.rows import make_healthy, offer_release, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
@@ -36,6 +36,7 @@ WITHOUT_EVENT = {
     "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/downgrade/plan": "shows a preview",
 }
 # Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/operator_site.
 THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
@@ -65,6 +66,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
     "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
+    "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
@@ -106,6 +108,8 @@ def prepare_cluster(acorns: TenantResources, route: Route) -> dict[str, str]:
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action == "upgrade":
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
+    elif action == "downgrade":
+        offer_release(PREVIOUS_RELEASE)
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids

@@ -74,6 +74,7 @@ REASONS = {
     "provisioning.Release.version": "written by an operator",
     "provisioning.Release.licence": "one of the licences",
     "provisioning.Release.upgrades_from": "versions, written by an operator",
+    "provisioning.Release.downgrades_to": "versions, written by an operator",
     "provisioning.Release.rolls_from": "versions, written by an operator",
     "provisioning.Announcement.text": "written by an operator",
     "provisioning.Channel.slug": "written by an operator",

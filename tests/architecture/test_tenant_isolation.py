@@ -19,7 +19,7 @@ from tenants.scoping import OrganizationQuerySet
 from tests.architecture.conftest import TenantResources, fingerprint_rows, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import RestClient, WebClient
-from tests.engine_releases import LATER_RELEASE
+from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_user
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.conftest import cluster_request
@@ -41,6 +41,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "mine"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": LATER_RELEASE},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/downgrade"): {"release": PREVIOUS_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/restore-backup"): {"backup": str(uuid4())},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/restore-to-time"): {"as_of": "2030-01-02T03:04Z"},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},

@@ -14,9 +14,9 @@ from provisioning.spec import ClusterRequest
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
 from tests.console.pages import clusters, operations, page, text_of
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person
-from tests.provisioning.rows import make_healthy
+from tests.provisioning.rows import make_healthy, offer_release
 
 Browser = Callable[[Person], WebClient]
 
@@ -89,6 +89,21 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
     assert page("cluster_suspend", healthy.pk) not in text
     assert f"{CURRENT_RELEASE} → {LATER_RELEASE}" in text_of(session, page("operation", upgrade.pk))
+
+
+def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, healthy) -> None:
+    session, url = browser(alice), page("cluster_downgrade", healthy.pk)
+    assert url not in text_of(session, page("cluster", healthy.pk))
+    assert "No earlier release" in text_of(session, url)
+    offer_release(PREVIOUS_RELEASE)
+    assert url in text_of(session, page("cluster", healthy.pk))
+    text = text_of(session, url)
+    assert all(part in text for part in ("Create a backup", "Downtime:", f"upgrade the cluster to {CURRENT_RELEASE}"))
+    assert "MiB memory" not in text, "it shows the current release, not the size"
+    session.post(url, {"generation": 1, "release": PREVIOUS_RELEASE, "accept": "yes"})
+    downgrade = operations(alice).latest("created_at")
+    assert downgrade.kind == OperationKind.DOWNGRADE
+    assert f"{CURRENT_RELEASE} → {PREVIOUS_RELEASE}" in text_of(session, page("operation", downgrade.pk))
 
 
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:

@@ -150,6 +150,8 @@ def test_audited_changes_show_no_raw_names() -> None:
 def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
     assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
     assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})
+    assert not rollback_title(OperationKind.DOWNGRADE, {"release": versions[::-1]})
+    assert rollback_title(OperationKind.DOWNGRADE, {"release": versions}) == "Roll back the cancelled downgrade"
 
 
 def test_console_and_operator_site_use_the_same_labels_for_states():

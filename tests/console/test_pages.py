@@ -25,6 +25,7 @@ CLUSTER_WRITE_PAGES = (
     "cluster_revoke-access",
     "cluster_resize",
     "cluster_upgrade",
+    "cluster_downgrade",
 )
 ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization")
 

@@ -10,6 +10,8 @@ from uuid import UUID
 from embedded.http_client import wait_for
 from embedded.store import BUCKET
 from provisioning.backends.local.layout import RegionFolder
+from provisioning.backends.local.record import find_running
+from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -108,6 +110,33 @@ def running_cluster(stack, customer, **overrides):
             yield Cluster(stack, customer, cluster_id, variables, client)
     finally:
         customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+
+
+def connect(stack, cluster):
+    """Return a client with a new token, because the module may run for longer than a token is valid."""
+    roots = Path(cluster.variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
+    return EngineClient(cluster.variables["ZEEBE_ADDRESS"], roots, stack.access_token(cluster.variables))
+
+
+def processes_of(cluster):
+    """Return the running nodes by id."""
+    return {node.node_id: record.process for node in cluster.folder.nodes() if (record := find_running(node))}
+
+
+def roll(cluster, change, **body):
+    """Make a change that replaces every node, and assert that two of them were running at all times."""
+    before, operation, fewest = processes_of(cluster), cluster.request(change, **body), 3
+
+    def is_replaced():
+        nonlocal fewest
+        running = processes_of(cluster)
+        fewest = min(fewest, len(running))
+        return (len(running) == 3 and set(running.values()).isdisjoint(before.values())) or None
+
+    wait_for(is_replaced, seconds=2 * TIMEOUT_SECONDS, what="The replacement of all nodes")
+    operation = cluster.customer.wait_for_operation(operation)
+    assert (operation["state"], fewest >= 2) == ("succeeded", True), operation
+    return operation
 
 
 def steps_of(operation):

@@ -3,7 +3,6 @@
 import shutil
 import signal
 from contextlib import ExitStack
-from pathlib import Path
 
 import psutil
 import pytest
@@ -14,15 +13,23 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.ports import read_ports, require_free
-from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.secret import read_secret
 from provisioning.enums import StepKind
 from tests.e2e import canaries
-from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, running_cluster, steps_of
+from tests.e2e.clusters import (
+    LATER_RELEASES,
+    await_cleanup,
+    connect,
+    mark_time,
+    processes_of,
+    roll,
+    running_cluster,
+    steps_of,
+)
 from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
-from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -72,17 +79,6 @@ def with_size(slug):
     return {"plan_type": slug}
 
 
-def connect(stack, cluster):
-    """Return a client with a new token, because the module may run for longer than a token is valid."""
-    roots = Path(cluster.variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
-    return EngineClient(cluster.variables["ZEEBE_ADDRESS"], roots, stack.access_token(cluster.variables))
-
-
-def processes_of(cluster):
-    """Return the running nodes by id."""
-    return {node.node_id: record.process for node in cluster.folder.nodes() if (record := find_running(node))}
-
-
 def await_replacement(cluster, node_id, process):
     """Wait until another process of this node serves."""
 
@@ -96,22 +92,6 @@ def await_replacement(cluster, node_id, process):
 
 def await_nodes(engine, nodes):
     wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
-
-
-def roll(cluster, change, **body):
-    """Make a change that replaces every node, and assert that two of them were running at all times."""
-    before, operation, fewest = processes_of(cluster), cluster.request(change, **body), 3
-
-    def is_replaced():
-        nonlocal fewest
-        running = processes_of(cluster)
-        fewest = min(fewest, len(running))
-        return (len(running) == 3 and set(running.values()).isdisjoint(before.values())) or None
-
-    wait_for(is_replaced, seconds=2 * TIMEOUT_SECONDS, what="The replacement of all nodes")
-    operation = cluster.customer.wait_for_operation(operation)
-    assert (operation["state"], fewest >= 2) == ("succeeded", True), operation
-    return operation
 
 
 def test_three_nodes_serve_one_address_and_listen_only_on_their_loopback_ports(stack, cluster, engine):

@@ -31,8 +31,9 @@ GOOD = {
     },
     Release: {
         "version": f"{patch_release(7)}-rc.1",
-        "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}",
+        "upgrades_from": f"1.2.0, {CURRENT_RELEASE}, {LATER_RELEASE}",
         "rolls_from": LATER_RELEASE,
+        "downgrades_to": LATER_RELEASE,
     },
     Region: {"slug": "new", "name": "New", "backend": "kubernetes", "domain": "engines.example"},
     Channel: {
@@ -56,6 +57,7 @@ BAD = {
         "version": ["latest", "8.6.0", "1.2.7rc1", "1.2.07", ""],
         "upgrades_from": ["8.5.8", "1.10.0", "1.0"],
         "rolls_from": ["1.10.0"],
+        "downgrades_to": ["1.10.0", "1.2.0"],
     },
     Region: {
         "slug": ["EU_1"],

@@ -105,6 +105,7 @@ CATALOGUE_MIGRATIONS = (
     "0023_engine_release_1_2",
     "0026_engine_release_1_3",
     "0027_engine_release_1_4",
+    "0029_engine_release_1_4_downgrades",
 )
 
 

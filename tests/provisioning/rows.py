@@ -17,9 +17,15 @@ from provisioning.enums import (
     OperationState,
     StepState,
 )
-from provisioning.models import Backup, Cluster, Operation, Release
+from provisioning.models import Backup, Channel, Cluster, Operation, Release
 
 _HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
+
+
+def offer_release(version: str) -> None:
+    """Offer an earlier release on every channel, as an installation that was upgraded from it does."""
+    Release.objects.filter(pk=version).update(is_offered=True)
+    Release.objects.get(pk=version).channels.set(Channel.objects.all())
 
 
 def make_healthy(cluster: Cluster) -> Cluster:

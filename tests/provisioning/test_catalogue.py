@@ -93,8 +93,9 @@ def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, regi
 
     assert set(Channel.objects.values_list("default_release", flat=True)) == {CURRENT_RELEASE}
     assert set(Release.objects.filter(is_offered=True).values_list("pk", flat=True)) == {earlier, CURRENT_RELEASE}
-    paths = Release.objects.values_list("upgrades_from", "rolls_from").get(pk=CURRENT_RELEASE)
-    assert paths == (list(RELEASES[-1].upgrades_from), list(RELEASES[-1].rolls_from))
+    paths = Release.objects.values_list("upgrades_from", "rolls_from", "downgrades_to").get(pk=CURRENT_RELEASE)
+    current = RELEASES[-1]
+    assert paths == (list(current.upgrades_from), list(current.rolls_from), list(current.downgrades_to))
     assert reloaded(cluster).release_id == earlier
     services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release=CURRENT_RELEASE)
     reconcile_until_idle(cluster)

@@ -80,7 +80,7 @@ def _fill_catalogue(region: RegionEntry) -> None:
     for size in SIZES:
         _insert(Size, "slug", asdict(size) | {"is_offered": is_new})
     for release in RELEASES:
-        paths = {"upgrades_from": list(release.upgrades_from), "rolls_from": list(release.rolls_from)}
+        paths = {name: list(getattr(release, name)) for name in ("upgrades_from", "rolls_from", "downgrades_to")}
         _insert(Release, "version", asdict(release) | paths)
     for channel in CHANNELS:
         fields = {"slug": channel.slug, "name": channel.name, "default_release_id": channel.default_release}

@@ -1,0 +1,104 @@
+"""From the real previous release of the engine to this one and back, through the REST API and under load."""
+
+import contextlib
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from embedded.http_client import wait_for
+from embedded.machine import running
+from embedded.setup import CHECKOUT
+from provisioning.enums import StepKind
+from tests.e2e.clusters import connect, mark_time, roll, running_cluster, steps_of
+from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
+from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_COMMIT, PREVIOUS_RELEASE
+from tests.provisioning.backends.ledger import Ledger, retried
+
+# These also need the repository's history, which a copy of the source lacks.
+pytestmark = [pytest.mark.chaos, pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(1500)]
+
+BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
+OFFER = f"""
+from tests.provisioning.rows import offer_release
+offer_release({PREVIOUS_RELEASE!r})
+"""
+
+
+def build_previous_release(folder, cache):
+    """Return the release that the previous commit builds, with its own code and locked packages."""
+    archive = subprocess.run(["git", "archive", PREVIOUS_COMMIT], cwd=CHECKOUT, stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    return Path(subprocess.check_output([sys.executable, "-c", BUILD, cache], cwd=folder, text=True).strip())
+
+
+@pytest.fixture(scope="module")
+def stack(tmp_path_factory):
+    """The product with both releases, as after an upgrade of Flowplane."""
+    with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
+        previous = build_previous_release(tmp_path_factory.mktemp("previous"), machine.home.cache)
+        assert previous.name.startswith(f"{PREVIOUS_RELEASE}-")
+        patch.setenv("FLOWPLANE_ENGINE_RELEASES", str(previous))
+        with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
+            machine.manage("owner", "shell", "-c", OFFER)
+            yield Stack(machine, supervisor)
+
+
+def await_release(engine, release, nodes):
+    """Wait until every node itself reports this release."""
+
+    def is_reported():
+        return [node.version for node in retried(engine.topology).brokers] == [release] * nodes or None
+
+    wait_for(is_reported, seconds=TIMEOUT_SECONDS, what=f"Release {release} on all nodes")
+
+
+def change_release(stack, cluster, ledger, change, release):
+    """Upgrade or downgrade while a client starts instances, and return the id of the backup that was taken first."""
+    before = cluster.healthy()
+    nodes = len(cluster.folder.nodes())
+    assert before[f"{change}s"] == [release]
+    preview = cluster.request(f"{change}?dry_run=true", release=release)
+    assert (preview["reversible"], preview["interrupts_engine"]) == (True, nodes == 1)
+
+    with connect(stack, cluster) as engine:
+        await_release(engine, before["release"], nodes)
+        ledger.create(engine, 30)
+        waiting = len(ledger.acknowledged)
+        with ledger.under_load(engine):
+            operation = roll(cluster, change, release=release) if nodes > 1 else cluster.change(change, release=release)
+            assert len(ledger.acknowledged) > waiting
+        await_release(engine, release, nodes)
+
+    assert steps_of(operation) == steps_of(preview)
+    assert (StepKind.ROLLING_RESTART in steps_of(operation)) == (nodes > 1)
+    first, *others = operation["steps"]
+    assert (first["kind"], first["state"]) == (StepKind.TAKE_BACKUP, "done")
+    assert first["finished_at"] <= min(step["started_at"] for step in others if step["started_at"])
+    backup = cluster.backups()[0]
+    assert (backup["reason"], backup["state"]) == (f"before_{change}", "completed")
+    # The engine writes the manifest, so this is the release that really took the backup.
+    assert cluster.manifest(backup["id"])["release"] == backup["release"] == before["release"]
+    assert cluster.healthy()["release"] == release
+    return backup["id"]
+
+
+@pytest.mark.parametrize("size", ["resilient", "small"])
+def test_a_cluster_goes_to_this_release_and_back_with_every_acknowledged_instance(stack, size):
+    ledger = Ledger()
+    with running_cluster(stack, stack.customer(), plan_type=size, release=PREVIOUS_RELEASE, archive_days=7) as cluster:
+        retried(cluster.client.deploy)
+
+        change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)
+        upgraded_at, upgraded = mark_time(), ledger.copy()
+        backup = change_release(stack, cluster, ledger, "downgrade", PREVIOUS_RELEASE)
+
+        # The previous release restores what this one has backed up and archived, and the cluster can upgrade again.
+        cluster.change("restore-backup", backup=backup)
+        with connect(stack, cluster) as engine:
+            replace(upgraded, attempted=ledger.attempted).check(engine)
+            cluster.change("restore-to-time", as_of=upgraded_at)
+            upgraded.check(engine)
+        change_release(stack, cluster, upgraded, "upgrade", CURRENT_RELEASE)
