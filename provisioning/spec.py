@@ -5,6 +5,7 @@ Pure: no Django, no clock, no input or output.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -63,6 +64,13 @@ def is_managed(release: str) -> bool:
     return release.startswith(MANAGED_RELEASES)
 
 
+def version_order(version: str) -> tuple[list[int], bool, list[str]]:
+    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
+    numbers, _, suffix = version.partition("-")
+    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
+    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
+
+
 FIRST_ARCHIVING_RELEASE = "1.2.0"
 
 
@@ -74,6 +82,11 @@ def can_archive(release: str) -> bool:
 def serves_rest(release: str) -> bool:
     """Return whether this release of Flowplane's engine serves REST, which it does from 1.3.0 on."""
     return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2."))
+
+
+def has_view(release: str) -> bool:
+    """Return whether node 0 runs the view in a child process, which it does from 1.4.0 on."""
+    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2.", "1.3."))
 
 
 @dataclass(frozen=True, slots=True)
