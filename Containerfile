@@ -28,7 +28,9 @@ RUN apt-get update && apt-get install --yes --no-install-recommends python3-pip
 COPY requirements/runtime.txt /tmp/
 RUN pip install --no-deps --require-hashes --only-binary :all: --no-compile --target /opt/packages -r /tmp/runtime.txt
 WORKDIR /srv/flowplane
-COPY --from=frontend /opt/frontend/node_modules/@tabler/core/dist node_modules/@tabler/core/dist
+COPY --from=frontend /opt/frontend/node_modules/@fontsource-variable/recursive node_modules/@fontsource-variable/recursive
+COPY --from=frontend /opt/frontend/node_modules/@tabler/icons/LICENSE node_modules/@tabler/icons/LICENSE
+COPY --from=frontend /opt/frontend/node_modules/@tabler/icons/icons/outline node_modules/@tabler/icons/icons/outline
 COPY --from=frontend /opt/frontend/node_modules/htmx.org/dist node_modules/htmx.org/dist
 COPY billing billing
 COPY charts charts

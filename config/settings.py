@@ -135,9 +135,11 @@ TEMPLATES = [
 STATIC_URL = "/static/"
 FRONTEND_DIR = Path(env.text("FRONTEND_DIR", str(Path(__file__).resolve().parent.parent)))
 STATICFILES_DIRS = [
-    ("tabler", FRONTEND_DIR / "node_modules/@tabler/core/dist"),
+    ("recursive", FRONTEND_DIR / "node_modules/@fontsource-variable/recursive/files"),
     ("htmx", FRONTEND_DIR / "node_modules/htmx.org/dist"),
 ]
+# Pages embed their few icons. As static files, all 5,000 would be listed at every start.
+ICONS_DIR = FRONTEND_DIR / "node_modules/@tabler/icons/icons/outline"
 STORAGES = {"staticfiles": {"BACKEND": "console.assets.FingerprintedStorage"}}
 WHITENOISE_USE_FINDERS = True
 WHITENOISE_AUTOREFRESH = False

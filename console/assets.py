@@ -10,6 +10,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
+from django.conf import settings
 from django.contrib.staticfiles import finders
 from django.contrib.staticfiles.storage import StaticFilesStorage
 from django.http import FileResponse, HttpRequest
@@ -47,6 +48,13 @@ class StaticFilesMiddleware(WhiteNoiseMiddleware):
             response.streaming_content = [body] if request.method == "GET" else []
             response["Content-Encoding"], response["Content-Length"] = "gzip", len(body)
         return response
+
+
+@cache
+def icon_shapes(name: str) -> str:
+    """Return the SVG elements of an icon from the icon package."""
+    source = (settings.ICONS_DIR / f"{name}.svg").read_text(encoding="utf-8")
+    return "".join(re.findall(r"<path d=[^>]+>", source))
 
 
 @cache

@@ -16,7 +16,7 @@ from provisioning.policy import BackupUse, Change, Control
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor
 
-_PRIMARY, _DANGER = "btn-primary", "btn-outline-danger"
+_PRIMARY, _DANGER = "main", "danger"
 
 # Change -> element id, label, URL name and style, in the order of the page.
 _CLUSTER_BUTTONS = {
@@ -143,7 +143,7 @@ def for_backup(detail: BackupDetail, actor: Actor) -> list[Button]:
 
 
 def for_operation(operation: OperationDetail, actor: Actor, is_on_cluster_page: bool = False) -> list[Button]:
-    """Return the buttons of an operation's card."""
+    """Return the buttons of an operation."""
     situations = operation.situation, operation.cluster_situation
     # The cluster's own “Undo deletion” does the same, with a preview.
     is_cancel_redundant = is_on_cluster_page and operation.kind is OperationKind.DELETE
@@ -161,8 +161,13 @@ def for_operation(operation: OperationDetail, actor: Actor, is_on_cluster_page: 
         and policy.is_control_relevant(control, *situations)
         and not (control is Control.CANCEL and is_cancel_redundant)
     ]
-    details = Button(f"open-{operation.id}", "Details", reverse("console:operation", args=[operation.id]), "btn-link")
+    details = Button(f"open-{operation.id}", "Details", reverse("console:operation", args=[operation.id]), "bare")
     return [*buttons, details] if is_on_cluster_page else buttons
+
+
+def leading(buttons: Iterable[Button]) -> list[Button]:
+    """Return the buttons that stand beside the menu “More” instead of in it: the main ones that are enabled."""
+    return [button for button in buttons if button.style == _PRIMARY and not button.refusal]
 
 
 def by_refusal(buttons: Iterable[Button]) -> dict[str, list[Button]]:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import replace
+from datetime import tzinfo
+from functools import cached_property, partial
 from typing import Any
 
 from django.conf import settings
@@ -15,32 +16,14 @@ from django.urls import reverse
 from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
+from console.navigation import Link, account_links, organization_links
+from console.times import zone_named
 from provisioning import selectors as fleet
 from tenants import selectors
 from tenants.auth import actor_of, sign_up
-from tenants.roles import Permission
+from tenants.paging import Page
 
-
-@dataclass(frozen=True, slots=True)
-class NavigationItem:
-    """A link in the sidebar."""
-
-    title: str
-    icon: str
-    url: str
-    is_current: bool
-
-
-# Title, icon, URL name, required permission, and the URL name prefixes that mark the item as current.
-_NAVIGATION = (
-    ("Clusters", "clusters", "console:clusters", Permission.CLUSTERS_READ, ("cluster", "credential", "secret")),
-    ("Backups", "backups", "console:backups", Permission.CLUSTERS_READ, ("backup",)),
-    ("Operations", "operations", "console:operations", Permission.CLUSTERS_READ, ("operation",)),
-    ("Members", "members", "console:members", Permission.MEMBERS_READ, ("member", "ownership", "invitation_")),
-    ("API credentials", "key", "console:api_credentials", Permission.CREDENTIALS_READ, ("api_",)),
-    ("Audit", "audit", "console:audit", Permission.AUDIT_READ, ("audit",)),
-    ("Settings", "settings", "console:organization", Permission.ORGANIZATION_READ, ("organization",)),
-)
+_CLUSTERS_IN_MENU = 12
 
 
 class PageFrame:
@@ -63,16 +46,21 @@ class PageFrame:
         """Operator announcements shown to all users."""
         return fleet.announcements()
 
-    @property
-    def navigation(self) -> Sequence[NavigationItem]:
-        """The pages that the user's role can access."""
+    @cached_property
+    def navigation(self) -> Sequence[Link]:
+        """The organization's pages that the user's role can access."""
         match = self._request.resolver_match
-        current = match.url_name or "" if match and match.namespace == "console" else ""
-        return [
-            NavigationItem(title, icon, reverse(page), current.startswith(prefixes))
-            for title, icon, page, permission, prefixes in _NAVIGATION
-            if permission in self.actor.permissions
-        ]
+        return organization_links(self.actor, match.url_name or "" if match and match.namespace == "console" else "")
+
+    @property
+    def account_links(self) -> Sequence[Link]:
+        """The pages of the user's own account."""
+        return account_links(self._request)
+
+    @property
+    def clusters(self) -> Sequence[fleet.ClusterDetail]:
+        """The newest clusters, for the menu in the path."""
+        return fleet.clusters_of(self.actor, Page(limit=_CLUSTERS_IN_MENU)).items
 
 
 def _disambiguate_names(organizations: list[selectors.OrganizationEntry]) -> list[selectors.OrganizationEntry]:
@@ -92,13 +80,18 @@ def _company_sign_in() -> dict[str, Any] | None:
     return {"name": oidc.name, "is_only": oidc.is_only, "url": f"{settings.PUBLIC_URL}{reverse('oidc_login')}"}
 
 
+def reader_zone(request: HttpRequest) -> tzinfo:
+    """Return the time zone that the browser has reported through theme.js, or UTC."""
+    return zone_named(request.COOKIES.get("time_zone", ""))
+
+
 def frame(request: HttpRequest) -> dict[str, Any]:
     """Return the page frame for signed-in users, the current time, and the installation's options."""
     user = getattr(request, "user", None)
     return {
         "frame": SimpleLazyObject(lambda: PageFrame(request)) if user and user.is_authenticated else None,
+        "reader_zone": reader_zone(request),
         "moment": timezone.now(),
-        "has_mfa": bool(settings.MFA_SUPPORTED_TYPES),
         "company": _company_sign_in(),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),

@@ -8,7 +8,7 @@ from django.http import HttpRequest
 from django.http.response import HttpResponseBase
 
 # There are no inline scripts or styles, so no nonce is needed.
-# `data:` images are the QR code of the authenticator set-up and the icons inside the UI kit's style sheet.
+# The only `data:` image is the QR code of the authenticator set-up.
 _DIRECTIVES = {
     "default-src": "'self'",
     "img-src": "'self' data:",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar
+from typing import Any, ClassVar, cast
 
 from django import forms
 
@@ -69,16 +69,25 @@ class CopySource:
         return cls(cluster, origin.release, origin.partitions, hidden)
 
 
+class SizeField(forms.ChoiceField):
+    """A choice of sizes, which the console shows as a table."""
+
+    widget = forms.RadioSelect
+    sizes: Sequence[Any] = ()
+
+    def offer(self, sizes: Iterable[Any]) -> None:
+        """Set the sizes in the order of the table, and select the first."""
+        self.sizes = list(sizes)
+        self.choices = [(row.slug, row.name) for row in self.sizes]
+        self.initial = self.initial or next((row.slug for row in self.sizes), None)
+
+
 class ClusterForm(forms.Form):
     """A new cluster. Choices come from the catalogue, limited to compatible ones when it is a copy."""
 
     name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
-    plan_type = forms.ChoiceField(
-        label="Size",
-        widget=forms.RadioSelect,
-        help_text="The number of partitions is fixed when a cluster is created.",
-    )
+    plan_type = SizeField(label="Size", help_text="The number of partitions is fixed when a cluster is created.")
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
@@ -89,7 +98,7 @@ class ClusterForm(forms.Form):
         super().__init__(*args, **kwargs)
         compatible = _SourceFilter(source)
         self._set_choices("region", _region_choices(catalogue.regions))
-        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
+        cast("SizeField", self.fields["plan_type"]).offer(_ascending(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
         for name, value in compatible.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
@@ -174,9 +183,13 @@ def _region_notice(region: Any) -> str:
 
 
 def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
-    """Return size choices in ascending order: single nodes first, then by memory."""
-    ordered = sorted(sizes, key=lambda row: (row.nodes > 1, row.nodes * row.memory_mib, row.partitions, row.slug))
-    return [(row.slug, size_label(row)) for row in ordered]
+    """Return size choices in ascending order."""
+    return [(row.slug, size_label(row)) for row in _ascending(sizes)]
+
+
+def _ascending(sizes: Iterable[Any]) -> list[Any]:
+    """Sort sizes: single nodes first, then by memory."""
+    return sorted(sizes, key=lambda row: (row.nodes > 1, row.nodes * row.memory_mib, row.partitions, row.slug))
 
 
 def size_label(row: Any) -> str:

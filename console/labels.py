@@ -1,6 +1,6 @@
-"""Display labels and hues for states, shared by all pages.
+"""Display labels and marks for states, shared by all pages.
 
-Hues: good, busy (in progress), slow, bad, you (the user must act), calm (neutral).
+A mark is a class of `.state`: runs, moves (in progress), waits (for somebody), stops (failed), done, or "" (off).
 """
 
 from __future__ import annotations
@@ -32,35 +32,35 @@ from tenants.roles import Permission, Role
 
 @dataclass(frozen=True, slots=True)
 class Label:
-    """Display text and its hue."""
+    """Display text and its mark."""
 
     text: str
-    hue: str = "calm"
+    mark: str = ""
 
 
 # Keyed by value, so a stored string works like its enum member. Members with the same value share a label, such as a
 # failed backup and a failed operation.
 LABELS: dict[str, Label] = {
-    Phase.CREATING: Label("Creating", "busy"),
-    Phase.UPDATING: Label("Updating", "busy"),
-    Phase.HEALTHY: Label("Healthy", "good"),
-    Phase.UNHEALTHY: Label("Unhealthy", "bad"),
-    Phase.SUSPENDING: Label("Suspending", "busy"),
-    Phase.SUSPENDED: Label("Suspended", "calm"),
-    Phase.RESUMING: Label("Resuming", "busy"),
-    Phase.DELETION_SCHEDULED: Label("Deletion scheduled", "slow"),
-    Phase.DELETING: Label("Deleting", "bad"),
-    Phase.DELETED: Label("Deleted", "calm"),
-    Verdict.PROGRESSING: Label("In progress", "busy"),
-    Verdict.SLOW: Label("Slower than usual", "slow"),
-    Verdict.STUCK: Label("Stuck", "bad"),
-    Verdict.NEEDS_YOU: Label("Action required", "you"),
-    Verdict.NEEDS_US: Label("Waiting for operator", "bad"),
-    OperationState.PENDING: Label("Queued", "busy"),
-    OperationState.RUNNING: Label("In progress", "busy"),
-    OperationState.SUCCEEDED: Label("Completed", "good"),
-    OperationState.FAILED: Label("Failed", "bad"),
-    OperationState.CANCELLED: Label("Cancelled", "calm"),
+    Phase.CREATING: Label("Creating", "moves"),
+    Phase.UPDATING: Label("Updating", "moves"),
+    Phase.HEALTHY: Label("Healthy", "runs"),
+    Phase.UNHEALTHY: Label("Unhealthy", "stops"),
+    Phase.SUSPENDING: Label("Suspending", "moves"),
+    Phase.SUSPENDED: Label("Suspended"),
+    Phase.RESUMING: Label("Resuming", "moves"),
+    Phase.DELETION_SCHEDULED: Label("Deletion scheduled", "waits"),
+    Phase.DELETING: Label("Deleting", "moves"),
+    Phase.DELETED: Label("Deleted"),
+    Verdict.PROGRESSING: Label("In progress", "moves"),
+    Verdict.SLOW: Label("Slower than usual", "waits"),
+    Verdict.STUCK: Label("Stuck", "stops"),
+    Verdict.NEEDS_YOU: Label("Action required", "waits"),
+    Verdict.NEEDS_US: Label("Waiting for operator", "waits"),
+    OperationState.PENDING: Label("Queued", "moves"),
+    OperationState.RUNNING: Label("In progress", "moves"),
+    OperationState.SUCCEEDED: Label("Completed", "done"),
+    OperationState.FAILED: Label("Failed", "stops"),
+    OperationState.CANCELLED: Label("Cancelled"),
     OperationKind.CREATE: Label("Create"),
     OperationKind.UPDATE: Label("Update"),
     OperationKind.SUSPEND: Label("Suspend"),
@@ -76,10 +76,10 @@ LABELS: dict[str, Label] = {
     OperationKind.START_NEW_ENGINE: Label("Start on the new engine"),
     OperationKind.STOP_FORMER: Label("Stop the former engine"),
     OperationKind.DELETE_FORMER: Label("Delete old data"),
-    BackupState.PENDING: Label("In progress", "busy"),
-    BackupState.COMPLETED: Label("Completed", "good"),
-    BackupState.REMOVING: Label("Deleting", "slow"),
-    BackupState.REMOVED: Label("Deleted", "calm"),
+    BackupState.PENDING: Label("In progress", "moves"),
+    BackupState.COMPLETED: Label("Completed", "done"),
+    BackupState.REMOVING: Label("Deleting", "moves"),
+    BackupState.REMOVED: Label("Deleted"),
     BackupReason.MANUAL: Label("Manual"),
     BackupReason.SCHEDULED: Label("Scheduled"),
     BackupReason.BEFORE_UPGRADE: Label("Before upgrade"),
@@ -102,9 +102,9 @@ LABELS: dict[str, Label] = {
 # Step states have their own labels, because they share values with operation states but are shown differently.
 _STEPS: dict[StepState, Label] = {
     StepState.PENDING: Label("Queued"),
-    StepState.RUNNING: Label("In progress", "busy"),
-    StepState.DONE: Label("Completed", "good"),
-    StepState.FAILED: Label("Failed", "bad"),
+    StepState.RUNNING: Label("In progress", "moves"),
+    StepState.DONE: Label("Completed", "done"),
+    StepState.FAILED: Label("Failed", "stops"),
     StepState.SKIPPED: Label("Skipped"),
 }
 
@@ -167,12 +167,12 @@ def label_for(value: Any) -> Label:
     """
     if isinstance(value, ClusterDetail):
         is_planned = value.phase is Phase.UNHEALTHY and value.row.region.maintenance_since is not None
-        return Label("In maintenance", "slow") if is_planned else label_for(value.phase)
+        return Label("In maintenance", "waits") if is_planned else label_for(value.phase)
     if isinstance(value, OperationDetail):
         is_planned = waits_for_maintenance(value)
         # A failure that cannot be retried waits for nobody.
         verdict = value.verdict if value.is_open or value.can_retry else None
-        return Label("Paused for maintenance", "slow") if is_planned else label_for(verdict or value.state)
+        return Label("Paused for maintenance", "waits") if is_planned else label_for(verdict or value.state)
     if isinstance(value, BackupDetail):
         return label_for(OperationState.CANCELLED if value.is_cancelled else value.row.state)
     if isinstance(value, StepState):
@@ -269,6 +269,11 @@ def format_layout(nodes: int, partitions: int, replication_factor: int) -> str:
     return ", ".join(parts if replication_factor == 1 else [*parts, f"replication factor {replication_factor}"])
 
 
+def format_mebibytes(mebibytes: int) -> str:
+    """Format an amount of memory or disk, such as "512 MiB" or "1.5 GiB"."""
+    return f"{mebibytes} MiB" if mebibytes < 1024 else f"{round(mebibytes / 1024, 1):g} GiB"
+
+
 def _pluralize(count: int, noun: str) -> str:
     return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
@@ -295,15 +300,18 @@ class ConditionRow:
 
     title: str
     value: str
-    hue: str
+    mark: str
     detail: str
     since: str
 
 
 def condition_rows(conditions: Sequence[Condition], already_shown: Collection[str] = ()) -> list[ConditionRow]:
-    """Return display rows for conditions, omitting messages that are already shown."""
+    """Return rows for the conditions that a healthy cluster would not have, without messages that are already shown."""
     rows, shown = [], set(already_shown)
-    for row in map(_condition_row, conditions):
+    for condition in conditions:
+        if TEXTS[condition.type].is_normal(condition.status):
+            continue
+        row = _condition_row(condition)
         rows.append(replace(row, detail="") if row.detail in shown else row)
         shown.add(row.detail)
     return rows
@@ -311,9 +319,7 @@ def condition_rows(conditions: Sequence[Condition], already_shown: Collection[st
 
 def _condition_row(condition: Condition) -> ConditionRow:
     text = TEXTS[condition.type]
-    hue = "good" if text.is_normal(condition.status) and not text.is_negative else "calm"
-    if condition.status is ConditionStatus.UNKNOWN:
-        hue = "slow"
+    mark = "waits" if condition.status is ConditionStatus.UNKNOWN else ""
     if condition.type is ConditionType.STALLED and condition.status is ConditionStatus.TRUE:
-        hue = "bad"
-    return ConditionRow(text.title, text.of(condition.status), hue, condition.message, condition.last_transition_at)
+        mark = "stops"
+    return ConditionRow(text.title, text.of(condition.status), mark, condition.message, condition.last_transition_at)

@@ -47,10 +47,18 @@ def parse_time(text: str, now: datetime) -> datetime:
     return moment.replace(microsecond=moment.microsecond // 1000 * 1000)
 
 
-def format_time(moment: datetime) -> str:
-    """Format a time for display, such as "26 Dec 2026 14:03 UTC", with seconds and their parts if it has any."""
-    moment = moment.astimezone(UTC)
-    return f"{moment.day} {moment:%b %Y} {_format_clock(moment)} UTC"
+def zone_named(name: str) -> tzinfo:
+    """Return the zone with this full name, such as "Europe/Berlin". Any other text means UTC."""
+    known = _zone_names().get(name.lower())
+    return ZoneInfo(known) if known and not known.startswith("Etc/") else UTC
+
+
+def format_time(moment: datetime, zone: tzinfo = UTC) -> str:
+    """Format a time for display, such as "26 Dec 2026 15:03 UTC+1", with seconds and their parts if it has any."""
+    moment = moment.astimezone(zone)
+    sign, hours, minutes = f"{moment:%z}"[0], int(f"{moment:%z}"[1:3]), f"{moment:%z}"[3:5]
+    offset = f"{sign}{hours}:{minutes}".removesuffix(":00") if moment.utcoffset() else ""
+    return f"{moment.day} {moment:%b %Y} {_format_clock(moment)} UTC{offset}"
 
 
 def format_time_input(moment: datetime) -> str:

@@ -4,7 +4,18 @@ from __future__ import annotations
 
 from django.urls import path
 
-from console.views import account, archives, backups, changes, clusters, credentials, mailbox, operations, organization
+from console.views import (
+    account,
+    archives,
+    backups,
+    changes,
+    clusters,
+    credentials,
+    finder,
+    mailbox,
+    operations,
+    organization,
+)
 
 app_name = "console"
 
@@ -21,6 +32,7 @@ urlpatterns = [
     path("invitations/<str:token>/accept", account.invitation_accept, name="invitation_accept"),
     path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
+    path("find", finder.find, name="find"),
     path("clusters", clusters.cluster_list, name="clusters"),
     path("clusters/new", clusters.cluster_new, name="cluster_new"),
     path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import UUID
 
 from django import forms, template
 from django.forms.boundfield import BoundField
-from django.templatetags.static import static
 from django.urls import reverse
 from django.utils import timezone
 from django.utils.html import format_html, format_html_join
@@ -19,24 +18,26 @@ from django.utils.timesince import timesince
 
 from common.errors import ControlPlaneError
 from console import buttons
+from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
 from console.browsers import browser_name
+from console.forms import SizeField
 from console.labels import (
     STAGE_LABELS,
-    Label,
     audited_changes_of,
     changes_of,
     figures_of,
     format_days,
     format_duration,
     format_layout,
+    format_mebibytes,
     label_for,
     rollback_title,
     title_of,
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
-from provisioning.enums import STEP_TITLES, StepKind
+from provisioning.enums import STEP_TITLES, StepKind, StepState
 from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail, OperationDetail
@@ -48,6 +49,8 @@ register.filter(waits_for_maintenance)
 register.filter("audited", audited_changes_of)
 register.filter("audit_sentence", sentence_for)
 register.filter("figures", figures_of)
+register.filter(buttons.leading)
+register.filter("mebibytes", format_mebibytes)
 register.filter("days", format_days)
 register.filter("time_text", format_time)
 register.simple_tag(buttons.for_operation, name="operation_buttons")
@@ -58,27 +61,31 @@ _INSTANT = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)")
 
 @register.simple_tag
 def icon(name: str) -> SafeString:
-    """Render a decorative icon from the sprite sheet."""
-    return format_html(
-        '<svg class="icon" width="20" height="20" aria-hidden="true" focusable="false"><use href="{}#{}"/></svg>',
-        static("console/icons.svg"),
-        name,
-    )
+    """Render a decorative icon. Templates name it with a literal, so that the wheel's build finds it."""
+    shapes = SafeString(icon_shapes(name))
+    return format_html('<svg class="icon" viewBox="0 0 24 24" aria-hidden="true">{}</svg>', shapes)
 
 
 @register.simple_tag
 def status(value: Any) -> SafeString:
-    """Render a coloured status badge for any value that `label_for` accepts."""
-    badge: Label = label_for(value)
-    return format_html('<span class="status-word hue-{}">{}</span>', badge.hue, badge.text)
+    """Render the mark and the word of any value that `label_for` accepts."""
+    state = label_for(value)
+    return format_html('<span class="state {}">{}</span>', state.mark, state.text)
 
 
 @register.inclusion_tag("console/parts/buttons.html")
 def button_row(row: Sequence[buttons.Button]) -> dict[str, Any]:
-    """Render buttons, and below them why some are disabled. The parent must be a flex container that wraps."""
+    """Render buttons, and below them why some are disabled."""
     refusals = buttons.by_refusal(row)
     reason_ids = {refusal: f"why-{disabled[0].id}" for refusal, disabled in refusals.items()}
     return {"buttons": [(button, reason_ids.get(button.refusal)) for button in row], "refusals": refusals.items()}
+
+
+@register.inclusion_tag("console/parts/button_menu.html")
+def button_menu(row: Sequence[buttons.Button]) -> dict[str, Any]:
+    """Render the main buttons, and the menu “More” with all others."""
+    leading = buttons.leading(row)
+    return {"leading": leading, **button_row([button for button in row if button not in leading])}
 
 
 @register.simple_tag
@@ -115,9 +122,16 @@ def changed(operation: OperationDetail) -> list[tuple[str, str]]:
 
 
 @register.filter
-def hue(value: Any) -> str:
-    """Return the colour family of a state."""
-    return label_for(value).hue
+def step_mark(state: StepState) -> str:
+    """Return the class of a step in a `.way`."""
+    return {StepState.DONE: "done", StepState.RUNNING: "now", StepState.FAILED: "stopped"}.get(state, "later")
+
+
+@register.filter
+def waits_outside_steps(operation: OperationDetail) -> bool:
+    """Return whether an operation waits for something that neither its steps nor its error name."""
+    named = {"", operation.error_message, *(step.waits_for for step in operation.steps if step.state != StepState.DONE)}
+    return operation.is_open and operation.waits_for not in named
 
 
 @register.filter(name="duration")
@@ -145,19 +159,13 @@ def with_links(text: str) -> SafeString:
 def field(bound: BoundField) -> dict[str, Any]:
     """Render a form field with its label, hint and errors, associated for screen readers."""
     widget = bound.field.widget
-    is_check = isinstance(widget, forms.CheckboxInput)
-    is_group = isinstance(widget, forms.RadioSelect | forms.CheckboxSelectMultiple)
-    classes = "form-select" if isinstance(widget, forms.Select) else "form-control"
-    if is_check:
-        classes = "form-check-input"
-    if bound.errors:
-        classes += " is-invalid"
+    sizes = bound.field.sizes if isinstance(bound.field, SizeField) else []
     return {
         "bound": bound,
-        "widget": bound.as_widget(attrs={"class": classes}),
+        "sizes": list(zip(bound, sizes, strict=True)) if sizes else [],
         "is_hint_repeated": any(str(error.code).startswith("password_") for error in bound.errors.as_data()),
-        "is_check": is_check,
-        "is_group": is_group,
+        "is_check": isinstance(widget, forms.CheckboxInput),
+        "is_group": isinstance(widget, forms.RadioSelect | forms.CheckboxSelectMultiple),
     }
 
 
@@ -173,17 +181,40 @@ def from_iso(text: str) -> datetime:
     return datetime.fromisoformat(text)
 
 
-@register.simple_tag
-def exact_time(moment: datetime, to_the_minute: bool = False) -> SafeString:
-    """Render a time in UTC, with as much precision as it has."""
-    shown = moment.replace(second=0, microsecond=0) if to_the_minute else moment
-    return format_html('<time datetime="{}">{}</time>', moment.isoformat(), format_time(shown))
+@register.simple_tag(takes_context=True)
+def exact_time(context: template.Context, moment: datetime) -> SafeString:
+    """Render a time in the reader's zone, with as much precision as it has."""
+    return _time_element(context, moment, moment)
 
 
-@register.simple_tag
-def backup_time(row: Any) -> SafeString:
+@register.simple_tag(takes_context=True)
+def second_time(context: template.Context, moment: datetime) -> SafeString:
+    """Render a time in the reader's zone, to the second."""
+    return _time_element(context, moment, moment.replace(microsecond=0))
+
+
+@register.simple_tag(takes_context=True)
+def minute_time(context: template.Context, moment: datetime) -> SafeString:
+    """Render a time in the reader's zone, to the minute."""
+    return _time_element(context, moment, moment.replace(second=0, microsecond=0))
+
+
+def _time_element(context: template.Context, moment: datetime, shown: datetime) -> SafeString:
+    text = format_time(shown, context.get("reader_zone", UTC))
+    return format_html('<time datetime="{}">{}</time>', moment.isoformat(), text)
+
+
+@register.simple_tag(takes_context=True)
+def time_ago(context: template.Context, moment: datetime) -> SafeString:
+    """Render how long ago a time was, with the time itself as a tooltip."""
+    title = format_time(moment.replace(microsecond=0), context.get("reader_zone", UTC))
+    return format_html('<time datetime="{}" title="{}">{}</time>', moment.isoformat(), title, ago(moment))
+
+
+@register.simple_tag(takes_context=True)
+def backup_time(context: template.Context, row: Any) -> SafeString:
     """Render the time whose data a backup holds: exactly for a pinned one, and otherwise to the minute."""
-    return exact_time(row.taken_at, to_the_minute=row.as_of is None)
+    return minute_time(context, row.taken_at) if row.as_of is None else exact_time(context, row.taken_at)
 
 
 @register.simple_tag
@@ -192,20 +223,20 @@ def time_url(cluster_id: UUID, moment: datetime) -> str:
     return reverse("console:point_in_time", args=[cluster_id], query={"at": format_time_input(moment)})
 
 
-@register.simple_tag
-def time_link(cluster_id: UUID, moment: datetime) -> SafeString:
+@register.simple_tag(takes_context=True)
+def time_link(context: template.Context, cluster_id: UUID, moment: datetime) -> SafeString:
     """Render a restorable time as a link to its page."""
-    return format_html('<a href="{}">{}</a>', time_url(cluster_id, moment), exact_time(moment))
+    return format_html('<a href="{}">{}</a>', time_url(cluster_id, moment), exact_time(context, moment))
 
 
-@register.simple_tag
-def with_time_links(error: ControlPlaneError, cluster_id: UUID) -> SafeString:
+@register.simple_tag(takes_context=True)
+def with_time_links(context: template.Context, error: ControlPlaneError, cluster_id: UUID) -> SafeString:
     """Render an error's message with its times in the console's format, and the nearest restorable ones as links."""
     nearest = {error.details.get("nearest_before"), error.details.get("nearest_after")}
 
     def render(text: str) -> SafeString:
         moment = datetime.fromisoformat(text)
-        return time_link(cluster_id, moment) if text in nearest else exact_time(moment)
+        return time_link(context, cluster_id, moment) if text in nearest else exact_time(context, moment)
 
     # Other messages may quote a cluster's name, which can look like a time without being one.
     parts = _INSTANT.split(error.message) if isinstance(error, TimeNotRestorable) else [error.message]

@@ -113,7 +113,7 @@ def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
 
 @organization_page
 def _live_fragment(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    return render(request, "console/parts/cluster_live.html", _cluster_context(actor, cluster_id))
+    return render(request, "console/overview/refresh.html", _cluster_context(actor, cluster_id))
 
 
 @require_http_methods(["GET", "POST"])
@@ -235,7 +235,7 @@ def poll_seconds(operation: OperationDetail | None) -> int:
 
 
 def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
-    """Return the messages that the operation card or a notice already shows."""
+    """Return the messages that the operation's steps or a notice already shows."""
     shown = [detail.archive_warning, *([operation.waits_for, operation.error_message] if operation else [])]
     if refusal := policy.maintenance_refusal(detail.situation):
         shown += [condition.message for condition in detail.conditions if code_of(condition) == refusal.code]

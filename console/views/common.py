@@ -17,7 +17,7 @@ from django.shortcuts import redirect
 from django.utils.cache import patch_cache_control
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
-from console.views.links import follow_form, follow_link
+from console.views.links import follow_link, follow_named
 from provisioning import services
 from tenants.actor import Actor
 from tenants.auth import actor_of
@@ -51,7 +51,7 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
     @user_page
     @wraps(view)
     def wrapper(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
-        actor = follow_form(request, actor)
+        actor = follow_named(request, actor)
         if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
             # Button views show errors instead of raising them, so resolve the organization up front.
             return view(request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)

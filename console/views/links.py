@@ -1,4 +1,4 @@
-"""Resolves the organization that a link or form belongs to, because console URLs do not include it."""
+"""Resolves the organization that a link or form belongs to: it is named there, or it owns the object in the URL."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
 }
 
 
-def follow_form(request: HttpRequest, actor: Actor) -> Actor:
-    """Act in the organization in which a form was opened, even if another tab has switched since."""
-    organization_id = request.POST.get("in_organization")
+def follow_named(request: HttpRequest, actor: Actor) -> Actor:
+    """Act in the organization that a form or a link names, even if another tab has switched since."""
+    organization_id = request.POST.get("in_organization") or request.GET.get("organization")
     return (
         _switch_to(request, auth.act_in(request, organization_id))
         if organization_id and organization_id != str(actor.organization_id)

@@ -1,79 +1,88 @@
-// Behaviour that htmx does not provide: copy buttons, screen reader announcements, the stale page warning and local
-// times.
+// The controls: copy buttons, menus, the theme switch and the finder. Every page also works without them.
 (() => {
-  const announcer = document.getElementById("announcer");
+  const root = document.documentElement;
+  const finder = document.getElementById("finder");
 
-  const announce = (root) => {
-    const source = root.querySelector("[data-announce]");
-    const message = source ? source.dataset.announce : "";
-    if (announcer && message && announcer.textContent !== message) announcer.textContent = message;
-  };
-
-  const showLocalTimes = (root) => {
-    for (const time of root.querySelectorAll("time[datetime]")) {
-      time.title = new Date(time.getAttribute("datetime")).toLocaleString();
-    }
-    // Before a restore, a reader outside UTC must see which of their own hours it is.
-    for (const note of root.querySelectorAll("[data-local-time]")) {
-      const time = new Date(note.dataset.localTime);
-      const text = time.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
-      if (time.getTimezoneOffset()) note.textContent = `; ${text} in your time zone`;
-    }
-  };
-
-  document.addEventListener("click", async (event) => {
-    const button = event.target.closest("[data-copy]");
-    if (!button) return;
+  const copy = async (button) => {
     const source = document.getElementById(button.dataset.copy);
     const label = button.querySelector("[data-copy-label]");
     try {
       await navigator.clipboard.writeText(source.textContent);
       label.textContent = "Copied";
     } catch {
-      window.getSelection().selectAllChildren(source);
-      label.textContent = "Selected. Copy with your keyboard.";
+      getSelection().selectAllChildren(source);
+      label.textContent = "Selected";
     }
-    setTimeout(() => { label.textContent = "Copy"; }, 4000);
+    setTimeout(() => { label.textContent = "Copy"; }, 2000);
+  };
+
+  // Switching back to the system's theme forgets the choice, so the console follows the system again.
+  const switchTheme = () => {
+    const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+    const next = (root.dataset.theme || system) === "dark" ? "light" : "dark";
+    root.dataset.theme = next === system ? "" : next;
+    localStorage.setItem("theme", root.dataset.theme);
+  };
+
+  const openFinder = () => {
+    if (!finder.open) finder.showModal();
+    finder.querySelector("input").select();
+    htmx.trigger(finder.querySelector("form"), "finder-open");
+  };
+
+  const closeMenusOutside = (element) => {
+    for (const menu of document.querySelectorAll(".menu[open]")) if (!menu.contains(element)) menu.open = false;
+  };
+
+  const moveFocus = (event, items) => {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    items.at((items.indexOf(document.activeElement) + step) % items.length).focus();
+  };
+
+  document.addEventListener("click", (event) => {
+    const { target } = event;
+    closeMenusOutside(target);
+    if (target === finder) finder.close(); // The click was on the backdrop.
+    if (target.closest("[data-copy]")) copy(target.closest("[data-copy]"));
+    if (target.closest("[data-switch-theme]")) switchTheme();
+    if (target.closest("[data-open-finder]")) {
+      event.preventDefault();
+      openFinder();
+    }
+  });
+  document.addEventListener("keyup", (event) => {
+    if (event.key === "Tab") closeMenusOutside(event.target);
+  });
+
+  document.addEventListener("keydown", (event) => {
+    const menu = document.querySelector(".menu[open]");
+    if (finder && (event.ctrlKey || event.metaKey) && event.key === "k") {
+      event.preventDefault();
+      openFinder();
+    } else if (finder?.open) {
+      moveFocus(event, [...finder.querySelectorAll("[name=q], a")]);
+    } else if (menu && event.key === "Escape") {
+      menu.open = false;
+      menu.querySelector("summary").focus();
+    } else if (menu) {
+      moveFocus(event, [...menu.querySelectorAll("summary, a, button:enabled")]);
+    }
   });
 
   // An error refers to the submitted value, so clear it when the value changes.
   document.addEventListener("input", ({ target }) => {
-    target.classList.remove("is-invalid");
     target.removeAttribute("aria-invalid");
-    const field = target.closest(".mb-3");
-    field?.querySelectorAll(".invalid-feedback").forEach((error) => error.remove());
-    field?.querySelector(".form-hint")?.removeAttribute("hidden");
+    const field = target.closest(".field");
+    field?.querySelectorAll(".error").forEach((error) => error.remove());
+    field?.querySelector(".hint")?.removeAttribute("hidden");
   });
 
-  // A refresh would clear the user's text selection, so skip it while text in the fragment is selected.
-  document.addEventListener("htmx:beforeSwap", (event) => {
-    const { target } = event.detail;
-    const selection = window.getSelection();
-    if (!target.hasAttribute("data-poll") || selection.isCollapsed) return;
-    if (selection.getRangeAt(0).intersectsNode(target)) event.detail.shouldSwap = false;
-  });
-
-  // Do not poll while the tab is hidden.
-  document.addEventListener("htmx:beforeRequest", (event) => {
-    if (document.hidden && event.detail.elt.hasAttribute("data-poll")) event.preventDefault();
-  });
-  // An expired session redirects to the sign-in page, which must not be swapped into this page.
-  document.addEventListener("htmx:beforeSwap", (event) => {
-    const { xhr, pathInfo } = event.detail;
-    if (!xhr.responseURL) return;
-    if (new URL(xhr.responseURL).pathname === new URL(pathInfo.requestPath, location.href).pathname) return;
-    event.detail.shouldSwap = false;
-    location.reload();
-  });
-
-  const stale = document.getElementById("stale");
-  const setStale = (isStale) => () => { stale.hidden = !isStale; };
-  document.addEventListener("htmx:sendError", setStale(true));
-  document.addEventListener("htmx:responseError", setStale(true));
-  document.addEventListener("htmx:afterSwap", setStale(false));
-  document.addEventListener("htmx:afterSwap", (event) => {
-    announce(document);
-    showLocalTimes(event.detail.target);
-  });
-  showLocalTimes(document);
+  const tab = document.querySelector(".tabs [aria-current]");
+  if (tab) {
+    tab.parentElement.scrollLeft = tab.offsetLeft - (tab.parentElement.clientWidth - tab.offsetWidth) / 2;
+    // The tab's address names the organization. After a redirect, the address that people copy must name it too.
+    if (tab.pathname === location.pathname && !location.search) history.replaceState(null, "", tab.href + location.hash);
+  }
 })();

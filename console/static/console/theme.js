@@ -1,9 +1,12 @@
-// Runs before the first paint. Applies the system's light or dark theme and marks JavaScript as enabled.
+// Runs before the first paint: applies the chosen theme, and tells the server the reader's time zone.
 (() => {
   const root = document.documentElement;
-  const dark = window.matchMedia("(prefers-color-scheme: dark)");
-  const applyTheme = () => root.setAttribute("data-bs-theme", dark.matches ? "dark" : "light");
   root.classList.add("js");
-  dark.addEventListener("change", applyTheme);
-  applyTheme();
+  try {
+    root.dataset.theme = localStorage.getItem("theme") ?? "";
+  } catch {
+    // Without storage, the system's theme applies.
+  }
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  document.cookie = `time_zone=${zone}; path=/; max-age=31536000; samesite=lax`;
 })();

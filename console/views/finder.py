@@ -1,0 +1,143 @@
+"""The finder (Ctrl K): searches the pages, clusters, credentials, members and IDs of an organization."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
+from uuid import UUID
+
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.urls import reverse
+from django.views.decorators.http import require_GET
+
+from common.errors import NotFound, NotPermitted
+from console import buttons
+from console.labels import title_of
+from console.navigation import account_links, organization_links, organization_url
+from console.views.common import organization_page
+from provisioning import selectors
+from provisioning.policy import Change
+from provisioning.selectors import ClusterDetail
+from tenants import selectors as tenancy
+from tenants.actor import Actor
+from tenants.paging import MAX_LIMIT, Page
+from tenants.roles import Permission
+
+_MAX_MATCHES = 12
+
+
+@dataclass(frozen=True, slots=True)
+class FinderEntry:
+    """Something that can be found by its title, by its place, or by a part of its `identifier`."""
+
+    title: str
+    place: str
+    url: str
+    identifier: str = ""
+
+    def matches(self, words: list[str]) -> bool:
+        """Return whether each word occurs. An ID needs eight characters, or it would match short words by chance."""
+        text = f"{self.title} {self.place}".casefold()
+        return all(word in text or (len(word) >= 8 and word in self.identifier.casefold()) for word in words)
+
+
+@require_GET
+@organization_page
+def find(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """List what matches the query. Enter in the dialog opens the first match instead."""
+    query = request.GET.get("q", "").strip()
+    words = query.casefold().split()
+    matches = list(islice((entry for entry in _entries(request, actor, query) if entry.matches(words)), _MAX_MATCHES))
+    # The cluster “orders” comes before “orders copy”, although it is older.
+    matches.sort(key=lambda entry: entry.title.casefold() != query.casefold())
+    context = {"query": query, "matches": matches}
+    if "HX-Request" in request.headers:
+        return render(request, "console/parts/matches.html", context)
+    if matches and "open" in request.GET:
+        return redirect(matches[0].url)
+    return render(request, "console/find.html", context)
+
+
+def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:
+    """Yield everything that the actor may open, the likeliest first."""
+    clusters = list(_all_clusters(actor))
+    for detail in clusters:
+        yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
+    current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
+    for detail in current:
+        yield from _cluster_pages(actor, detail)
+    organization = tenancy.organization(actor).name
+    for link in organization_links(actor):
+        yield FinderEntry(link.title, organization, link.url)
+    if Permission.CLUSTERS_WRITE in actor.permissions:
+        yield FinderEntry("New cluster", organization, organization_url(actor, "cluster_new"))
+    for link in account_links(request):
+        yield FinderEntry(link.title, "Your account", link.url)
+    for detail in clusters:
+        if detail not in current:
+            yield from _cluster_pages(actor, detail)
+    if Permission.MEMBERS_READ in actor.permissions:
+        for member in tenancy.members_of(actor, Page(MAX_LIMIT)):
+            yield FinderEntry(member.user.email, "Member", organization_url(actor, "members"))
+    if Permission.CREDENTIALS_READ in actor.permissions:
+        yield from _credentials(actor, current)
+    yield from _with_id(actor, query, clusters)
+
+
+def _all_clusters(actor: Actor) -> Iterator[ClusterDetail]:
+    found = selectors.clusters_of(actor, Page(MAX_LIMIT))
+    yield from found
+    while found.next_cursor:
+        found = selectors.clusters_of(actor, Page(MAX_LIMIT, found.next_cursor))
+        yield from found
+
+
+def _cluster_pages(actor: Actor, detail: ClusterDetail) -> Iterator[FinderEntry]:
+    pages = (
+        ("Connect", "cluster_connect", True),
+        ("Credentials", "credentials", Permission.CREDENTIALS_READ in actor.permissions),
+        ("Backups", "cluster_backups", True),
+        ("Settings", "cluster_settings", buttons.may_request(detail, actor, Change.UPDATE)),
+    )
+    for title, page, is_offered in pages:
+        if is_offered:
+            yield FinderEntry(title, detail.row.name, _url(page, detail.row.pk))
+
+
+def _credentials(actor: Actor, clusters: list[ClusterDetail]) -> Iterator[FinderEntry]:
+    """Yield the API credentials, and the credentials of these clusters. Each cluster costs two queries."""
+    for row in tenancy.credentials_of(actor, page=Page(MAX_LIMIT)):
+        yield FinderEntry(row.name, "API credential", _url("api_credential", row.pk), row.client_id)
+    for detail in clusters:
+        for row in tenancy.credentials_of(actor, detail.row.audience_id, Page(MAX_LIMIT)):
+            url = _url("credential", detail.row.pk, row.pk)
+            yield FinderEntry(row.name, f"Credential of {detail.row.name}", url, row.client_id)
+
+
+def _with_id(actor: Actor, query: str, clusters: list[ClusterDetail]) -> Iterator[FinderEntry]:
+    """Yield the operation, backup or credential whose ID the query is."""
+    try:
+        wanted = UUID(query)
+    except ValueError:
+        return
+    with suppress(NotFound):
+        operation = selectors.operation(actor, wanted)
+        title = title_of(operation.kind, is_drill=operation.drill_of is not None)
+        yield FinderEntry(title, f"Operation of {operation.cluster_name}", _url("operation", wanted), query)
+    with suppress(NotFound):
+        yield FinderEntry("Backup", selectors.backup(actor, wanted).row.cluster.name, _url("backup", wanted), query)
+    with suppress(NotFound, NotPermitted):
+        row = tenancy.credential(actor, wanted)
+        if row.audience_id is None:
+            yield FinderEntry(row.name, "API credential", _url("api_credential", wanted), query)
+        for detail in clusters:
+            if detail.row.audience_id == row.audience_id:
+                url = _url("credential", detail.row.pk, wanted)
+                yield FinderEntry(row.name, f"Credential of {detail.row.name}", url, query)
+
+
+def _url(page: str, *ids: UUID) -> str:
+    return reverse(f"console:{page}", args=ids)
