@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar, cast
+from datetime import UTC, datetime, timedelta, tzinfo
+from typing import Any, ClassVar
 
 from django import forms
+from django.utils.html import format_html
 
 from console.labels import (
     ROLE_DESCRIPTIONS,
@@ -15,10 +16,9 @@ from console.labels import (
     format_day_interval,
     format_days,
     format_hour_interval,
-    format_layout,
     label_for,
 )
-from console.times import UnreadableTime, parse_time
+from console.times import UnreadableTime, parse_time, zone_named
 from provisioning import policy
 from provisioning.catalogue import version_order
 from provisioning.selectors import BackupDetail, PointInTime
@@ -69,25 +69,16 @@ class CopySource:
         return cls(cluster, origin.release, origin.partitions, hidden)
 
 
-class SizeField(forms.ChoiceField):
-    """A choice of sizes, which the console shows as a table."""
-
-    widget = forms.RadioSelect
-    sizes: Sequence[Any] = ()
-
-    def offer(self, sizes: Iterable[Any]) -> None:
-        """Set the sizes in the order of the table, and select the first."""
-        self.sizes = list(sizes)
-        self.choices = [(row.slug, row.name) for row in self.sizes]
-        self.initial = self.initial or next((row.slug for row in self.sizes), None)
-
-
 class ClusterForm(forms.Form):
     """A new cluster. Choices come from the catalogue, limited to compatible ones when it is a copy."""
 
     name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
-    plan_type = SizeField(label="Size", help_text="The number of partitions is fixed when a cluster is created.")
+    plan_type = forms.ChoiceField(
+        label="Size",
+        widget=forms.RadioSelect,
+        help_text="The number of partitions is fixed when a cluster is created.",
+    )
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
@@ -98,7 +89,7 @@ class ClusterForm(forms.Form):
         super().__init__(*args, **kwargs)
         compatible = _SourceFilter(source)
         self._set_choices("region", _region_choices(catalogue.regions))
-        cast("SizeField", self.fields["plan_type"]).offer(_ascending(filter(compatible.size, catalogue.sizes)))
+        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
         for name, value in compatible.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
@@ -121,6 +112,11 @@ class ClusterForm(forms.Form):
             data["from_backup"],
             labels=(label,) if label else (),
         )
+
+    @property
+    def size(self) -> forms.BoundField:
+        """The field for the size, which has the REST API's name."""
+        return self["plan_type"]
 
     @property
     def lacks_choice(self) -> bool:
@@ -182,21 +178,23 @@ def _region_notice(region: Any) -> str:
     return " (unreachable: creation is queued)" if region.unreachable_since is not None else ""
 
 
+class SizeLabel(str):
+    """The label of a choice of size. It carries the size, so that the page can show the choices as a table."""
+
+    size: Any
+
+
 def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
-    """Return size choices in ascending order."""
-    return [(row.slug, size_label(row)) for row in _ascending(sizes)]
+    """Return size choices in ascending order: single nodes first, then by memory."""
+    ordered = sorted(sizes, key=lambda row: (row.nodes > 1, row.nodes * row.memory_mib, row.partitions, row.slug))
+    return [(row.slug, size_label(row)) for row in ordered]
 
 
-def _ascending(sizes: Iterable[Any]) -> list[Any]:
-    """Sort sizes: single nodes first, then by memory."""
-    return sorted(sizes, key=lambda row: (row.nodes > 1, row.nodes * row.memory_mib, row.partitions, row.slug))
-
-
-def size_label(row: Any) -> str:
-    """Describe a size: its layout, and the memory and disk of each node."""
-    suffix = " per node" if row.nodes > 1 else ""
-    shape = format_layout(row.nodes, row.partitions, row.replication_factor)
-    return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{suffix}"
+def size_label(row: Any) -> SizeLabel:
+    """Return the label of a size."""
+    label = SizeLabel(row.name)
+    label.size = row
+    return label
 
 
 def _release_choices(channels: Iterable[Any], compatible: _SourceFilter) -> Iterable[tuple[str, str]]:
@@ -295,25 +293,29 @@ def archive_choices() -> list[tuple[str, str]]:
 
 
 class TimeForm(forms.Form):
-    """A point in time. It is a text field, because a browser's date control names no zone and takes no pasted time."""
+    """A point in time. It is a text field, because a browser's date control names no zone and takes no pasted time.
+
+    The form carries its zone, so its address means the same time for every reader.
+    """
 
     at = forms.CharField(
-        label="Date and time (UTC)",
         max_length=100,
         widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
         help_text="Also “yesterday 14:00” or “20 minutes ago”. For another zone, add “+01:00” or “Europe/Berlin”.",
         error_messages={"required": "Enter a date and a time of day."},
     )
 
-    def __init__(self, *args: Any, now: datetime, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, now: datetime, zone: tzinfo, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
+        self.zone = zone_named(self.data.get("zone", "")) if self.is_bound else zone
         self._now = now
-        self.fields["at"].widget.attrs["placeholder"] = f"{now:%Y-%m-%d %H:%M}"
+        self.fields["at"].label = f"Date and time ({self.zone})"
+        self.fields["at"].widget.attrs["placeholder"] = f"{now.astimezone(self.zone):%Y-%m-%d %H:%M}"
 
     def clean_at(self) -> datetime:
         """Return the time that the text means."""
         try:
-            return parse_time(self.cleaned_data["at"], self._now)
+            return parse_time(self.cleaned_data["at"], self._now, self.zone)
         except UnreadableTime as error:
             raise forms.ValidationError(str(error)) from error
 
@@ -458,7 +460,12 @@ class InvitationForm(forms.Form):
         field = self.fields["role"]
         assert isinstance(field, forms.ChoiceField)
         field.choices = [
-            (role.value, f"{label_for(role).text}: {ROLE_DESCRIPTIONS[role]}") for role in Role if role in roles
+            (
+                role.value,
+                format_html('{} <span class="quiet small">{}</span>', label_for(role).text, ROLE_DESCRIPTIONS[role]),
+            )
+            for role in Role
+            if role in roles
         ]
 
 

@@ -26,8 +26,8 @@ class UnreadableTime(ValueError):
     """A text is no time, or could be several. Its message says what to type instead."""
 
 
-def parse_time(text: str, now: datetime) -> datetime:
-    """Return the time that a text means, in UTC and to the millisecond.
+def parse_time(text: str, now: datetime, zone: tzinfo = UTC) -> datetime:
+    """Return the time that a text means, in UTC and to the millisecond. `zone` applies if the text names none.
 
     A time of day without a date is its latest occurrence, and so is a date without a year.
 
@@ -37,7 +37,7 @@ def parse_time(text: str, now: datetime) -> datetime:
     text = re.sub(r"(?<=:\d\d),(?=\d)", ".", text)  # Logs often have a comma before the milliseconds.
     words = " ".join(text.lower().replace(",", " ").replace("\N{MINUS SIGN}", "-").split())
     try:
-        moment = _relative(words, now) or _absolute(words, now)
+        moment = _relative(words, now) or _absolute(words, now, zone)
     except UnreadableTime:
         raise
     except (ValueError, OverflowError):
@@ -56,15 +56,18 @@ def zone_named(name: str) -> tzinfo:
 def format_time(moment: datetime, zone: tzinfo = UTC) -> str:
     """Format a time for display, such as "26 Dec 2026 15:03 UTC+1", with seconds and their parts if it has any."""
     moment = moment.astimezone(zone)
-    sign, hours, minutes = f"{moment:%z}"[0], int(f"{moment:%z}"[1:3]), f"{moment:%z}"[3:5]
-    offset = f"{sign}{hours}:{minutes}".removesuffix(":00") if moment.utcoffset() else ""
-    return f"{moment.day} {moment:%b %Y} {_format_clock(moment)} UTC{offset}"
+    return f"{moment.day} {moment:%b %Y} {_format_clock(moment)} UTC{_format_offset(moment)}"
 
 
-def format_time_input(moment: datetime) -> str:
+def format_time_input(moment: datetime, zone: tzinfo = UTC) -> str:
     """Format a time for a field or a link, such as "2026-12-26 14:03". `parse_time` returns exactly that time."""
-    moment = moment.astimezone(UTC)
-    return f"{moment:%Y-%m-%d} {_format_clock(moment)}"
+    moment = moment.astimezone(zone)
+    return f"{moment:%Y-%m-%d} {_format_clock(moment)}" + ("" if zone is UTC else f" UTC{_format_offset(moment)}")
+
+
+def _format_offset(moment: datetime) -> str:
+    offset = f"{moment:%z}"
+    return f"{offset[0]}{int(offset[1:3])}:{offset[3:5]}".removesuffix(":00") if moment.utcoffset() else ""
 
 
 def _format_clock(moment: datetime) -> str:
@@ -85,7 +88,7 @@ def _relative(words: str, now: datetime) -> datetime | None:
     return moment if seconds % 60 else moment.replace(second=0)
 
 
-def _absolute(words: str, now: datetime) -> datetime | None:
+def _absolute(words: str, now: datetime, default_zone: tzinfo) -> datetime | None:
     found = _CLOCK.search(words)
     if found is None:
         return None
@@ -93,7 +96,7 @@ def _absolute(words: str, now: datetime) -> datetime | None:
     before, after = re.sub(r"(?<=\d)t$|\bat $", "", words[: found.start()]).strip(), words[found.end() :].strip()
     if not before and after in _DAYS_BACK:
         before, after = after, ""
-    zone = _read_zone(after, now)
+    zone = _read_zone(after, now) if after else default_zone
     local_now = now.astimezone(zone)
     if before:
         day = _read_date(before, local_now.date())
@@ -127,7 +130,7 @@ def _read_zone(words: str, now: datetime) -> tzinfo:
     if name := _zone_names().get(words.replace(" ", "_")):
         return ZoneInfo(name)
     raise UnreadableTime(
-        "End with the time of day for UTC, or add an offset or a zone’s full name, such as "
+        "End with the time of day, or add an offset or a zone’s full name, such as "
         f"{now:%Y-%m-%d %H:%M} +01:00 or {now:%Y-%m-%d %H:%M} Europe/Berlin."
     )
 

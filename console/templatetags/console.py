@@ -21,7 +21,7 @@ from console import buttons
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
 from console.browsers import browser_name
-from console.forms import SizeField
+from console.forms import SizeLabel
 from console.labels import (
     STAGE_LABELS,
     audited_changes_of,
@@ -52,7 +52,6 @@ register.filter("figures", figures_of)
 register.filter(buttons.leading)
 register.filter("mebibytes", format_mebibytes)
 register.filter("days", format_days)
-register.filter("time_text", format_time)
 register.simple_tag(buttons.for_operation, name="operation_buttons")
 
 _URL = re.compile(r"(https?://[^\s<>\"]+)")
@@ -98,6 +97,12 @@ def may_request(cluster: ClusterDetail, actor: Actor, change: str) -> bool:
 def label(value: Any) -> str:
     """Return the display text of a state, kind or role."""
     return label_for(value).text
+
+
+@register.filter
+def numbers_below(count: int) -> range:
+    """Return the numbers from 0, to draw one dot or row for each."""
+    return range(count)
 
 
 @register.filter
@@ -159,10 +164,12 @@ def with_links(text: str) -> SafeString:
 def field(bound: BoundField) -> dict[str, Any]:
     """Render a form field with its label, hint and errors, associated for screen readers."""
     widget = bound.field.widget
-    sizes = bound.field.sizes if isinstance(bound.field, SizeField) else []
+    options = bound if isinstance(widget, forms.RadioSelect) else ()
     return {
         "bound": bound,
-        "sizes": list(zip(bound, sizes, strict=True)) if sizes else [],
+        "sizes": [
+            (option, option.choice_label.size) for option in options if isinstance(option.choice_label, SizeLabel)
+        ],
         "is_hint_repeated": any(str(error.code).startswith("password_") for error in bound.errors.as_data()),
         "is_check": isinstance(widget, forms.CheckboxInput),
         "is_group": isinstance(widget, forms.RadioSelect | forms.CheckboxSelectMultiple),
@@ -217,16 +224,18 @@ def backup_time(context: template.Context, row: Any) -> SafeString:
     return minute_time(context, row.taken_at) if row.as_of is None else exact_time(context, row.taken_at)
 
 
-@register.simple_tag
-def time_url(cluster_id: UUID, moment: datetime) -> str:
+@register.simple_tag(takes_context=True)
+def time_url(context: template.Context, cluster_id: UUID, moment: datetime) -> str:
     """Return the address of the page that shows a cluster at a time."""
-    return reverse("console:point_in_time", args=[cluster_id], query={"at": format_time_input(moment)})
+    zone = context.get("reader_zone", UTC)
+    query = {"at": format_time_input(moment, zone)} | ({} if zone is UTC else {"zone": str(zone)})
+    return reverse("console:point_in_time", args=[cluster_id], query=query)
 
 
 @register.simple_tag(takes_context=True)
 def time_link(context: template.Context, cluster_id: UUID, moment: datetime) -> SafeString:
     """Render a restorable time as a link to its page."""
-    return format_html('<a href="{}">{}</a>', time_url(cluster_id, moment), exact_time(context, moment))
+    return format_html('<a href="{}">{}</a>', time_url(context, cluster_id, moment), exact_time(context, moment))
 
 
 @register.simple_tag(takes_context=True)

@@ -18,6 +18,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound, Temporary
 from console import buttons
+from console.context import reader_zone
 from console.forms import RestoreForm, TimeForm
 from console.times import UnreadableTime, format_time_input, parse_time
 from console.views.common import call_service, no_store, organization_page, renew_generation, status_of
@@ -44,7 +45,7 @@ def archive_range(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpR
 def point_in_time(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Ask for a time, and show what was running then. The cluster may be deleted."""
     source = selectors.archive_source(actor, cluster_id)
-    form = TimeForm(request.GET if "at" in request.GET else None, now=source.now)
+    form = TimeForm(request.GET if "at" in request.GET else None, now=source.now, zone=reader_zone(request))
     if not form.is_valid():
         return _render_page(request, actor, source, form)
     try:
@@ -83,7 +84,8 @@ def render_unusable_time(
 ) -> HttpResponse:
     """Say why a time that was chosen earlier cannot be used now, on the page where another can be chosen."""
     source = selectors.archive_source(actor, cluster_id)
-    form = TimeForm(initial={"at": format_time_input(as_of)}, now=source.now)
+    zone = reader_zone(request)
+    form = TimeForm(initial={"at": format_time_input(as_of, zone)}, now=source.now, zone=zone)
     return _render_page(request, actor, source, form, error=error)
 
 

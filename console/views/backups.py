@@ -14,6 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, NotFound
 from console import buttons
+from console.context import reader_zone
 from console.forms import RestoreForm, ScheduleForm, TimeForm
 from console.views.common import (
     call_and_redirect,
@@ -48,7 +49,7 @@ def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
     # The list is read first: once it shows a backup as complete, so does the summary.
     context = _list_context(request, actor, cluster_id)
     detail = selectors.cluster(actor, cluster_id)
-    context |= _cluster_context(detail, actor, _schedule_form(detail))
+    context |= _cluster_context(request, detail, actor, _schedule_form(detail))
     if "rows" not in request.GET:
         return render(request, "console/cluster_backups.html", context)
     response = render(request, "console/parts/cluster_backups_refresh.html", context)
@@ -85,7 +86,7 @@ def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    context = _list_context(request, actor, cluster_id) | _cluster_context(detail, actor, form)
+    context = _list_context(request, actor, cluster_id) | _cluster_context(request, detail, actor, form)
     return render(request, "console/cluster_backups.html", context, status=status_of(form))
 
 
@@ -168,12 +169,12 @@ def _schedule_form(detail: ClusterDetail, request: HttpRequest | None = None) ->
     return ScheduleForm(request.POST if request else None, initial=initial)
 
 
-def _cluster_context(detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
+def _cluster_context(request: HttpRequest, detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
     may_schedule = buttons.may_request(detail, actor, Change.SCHEDULE)
     return {
         "cluster": detail,
         "form": form if may_schedule else None,
-        "time_form": TimeForm(now=timezone.now()),
+        "time_form": TimeForm(now=timezone.now(), zone=reader_zone(request)),
         "buttons": buttons.for_backups(detail, actor),
         "archive_buttons": buttons.for_archive(detail, actor),
     }

@@ -22,8 +22,9 @@ from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusab
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
 from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
-from provisioning.enums import OperationKind, StepKind, StepState
+from provisioning.enums import ConditionType, OperationKind, StepKind, StepState, is_true
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
+from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -43,14 +44,16 @@ def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     clusters = selectors.clusters_of(actor, parse_page("", request.GET.get("cursor", "")))
     should_poll = any(detail.current_operation_id for detail in clusters.items)
     regions = {detail.row.region_id: detail.row.region for detail in clusters.items}
-    context = {
+    context: dict[str, Any] = {
         "clusters": clusters.items,
         "next_cursor": clusters.next_cursor,
         "should_poll": should_poll,
         "regions": [region for _, region in sorted(regions.items())],
     }
-    template = "console/parts/cluster_rows.html" if "rows" in request.GET else "console/clusters.html"
-    return render(request, template, context)
+    context["operations"] = selectors.operations_of(actor, parse_page("5", "")).items
+    if "rows" in request.GET:
+        return render(request, "console/parts/cluster_rows.html", context)
+    return render(request, "console/clusters.html", context | {"quota": cluster_quota(actor)})
 
 
 @require_http_methods(["GET", "POST"])
@@ -72,7 +75,7 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
             preview = call_service(form, partial(services.preview, create))
         elif operation := call_service(form, create):
             return redirect("console:cluster", operation.cluster_id)
-    context = {"form": form, "backup": backup, "point": point, "preview": preview}
+    context = {"form": form, "backup": backup, "point": point, "preview": preview, "quota": cluster_quota(actor)}
     return render(request, "console/cluster_new.html", context, status=status_of(form))
 
 
@@ -217,6 +220,8 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     return {
         "cluster": detail,
         "conditions": condition_rows(detail.conditions, already_shown=_shown_messages(detail, operation)),
+        # Flowplane stores no state of single nodes. It knows that all are healthy when nothing is left to do.
+        "are_nodes_healthy": detail.is_available and is_true(detail.conditions, ConditionType.UP_TO_DATE),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),

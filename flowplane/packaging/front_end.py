@@ -52,7 +52,16 @@ class FrontEndHook(BuildHookInterface):  # type: ignore[type-arg]
             raise SystemExit(f"Building Flowplane needs npm. Install Node.js, or the package '{NODE_FROM_PYPI}'.")
         for name in ("package.json", "package-lock.json", ".npmrc"):
             shutil.copyfile(Path(self.root, name), folder / name)
-        argv = [npm, "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
+        argv = [
+            npm,
+            "ci",
+            "--omit=dev",
+            "--prefer-offline",
+            "--ignore-scripts",
+            "--no-audit",
+            "--no-fund",
+            "--loglevel=error",
+        ]
         if subprocess.run(argv, cwd=folder, check=False).returncode != 0:
             raise SystemExit("`npm ci` could not fetch the console's front-end files. Its output is above.")
         return folder / "node_modules"

@@ -169,7 +169,7 @@ def test_image_has_its_programs_but_no_servers(trial: Namespace) -> None:
 
 def test_console_serves_the_front_end_files(trial: Namespace) -> None:
     paths = re.findall(r'"(/static/[^"]+)"', UserClient(ADDRESS).page("/accounts/login/"))
-    assert {"tabler", "htmx"} <= {path.split("/")[2] for path in paths}
+    assert {"recursive", "htmx"} <= {path.split("/")[2] for path in paths}
     assert {requests.get(ADDRESS + path, timeout=30).status_code for path in paths} == {200}
 
 

@@ -11,7 +11,7 @@ from packaging.requirements import Requirement
 from packaging.version import Version
 
 from embedded.setup import CHECKOUT
-from flowplane.packaging.front_end import STATIC_FOLDERS
+from flowplane.packaging.front_end import ICONS_FOLDER, STATIC_FOLDERS
 
 PROJECT = tomllib.loads((CHECKOUT / "pyproject.toml").read_text())["project"]
 DECLARED = {requirement.name.lower(): requirement for requirement in map(Requirement, PROJECT["dependencies"])}
@@ -48,3 +48,4 @@ def test_bounds_admit_the_locked_version_and_no_other_major_version(name: str) -
 def test_the_build_knows_every_folder_of_front_end_files() -> None:
     modules = settings.FRONTEND_DIR / "node_modules"
     assert {prefix: modules / folder for prefix, folder in STATIC_FOLDERS.items()} == dict(settings.STATICFILES_DIRS)
+    assert modules / ICONS_FOLDER == settings.ICONS_DIR

@@ -140,11 +140,14 @@ def test_wheel_has_one_package_with_every_file_of_the_product(wheel: Path) -> No
 
 
 def test_wheel_has_only_the_front_end_files_that_pages_use_and_their_licences(wheel: Path) -> None:
+    templates = "".join(path.read_text() for path in CHECKOUT.glob("console/templates/**/*.html"))
+    icons = re.findall(r'{% icon "(.+?)"', templates)
+    assert "copy" in icons
     assert {name.partition("/node_modules/")[2] for name in contents(wheel) if "/node_modules/" in name} == {
-        "@popperjs/core/LICENSE.md",  # bundled in Tabler's script
-        "@tabler/core/LICENSE",
-        "@tabler/core/dist/css/tabler.min.css",
-        "@tabler/core/dist/js/tabler.min.js",
+        "@fontsource-variable/recursive/LICENSE",
+        "@fontsource-variable/recursive/files/recursive-latin-mono-normal.woff2",
+        "@tabler/icons/LICENSE",
+        *(f"@tabler/icons/icons/outline/{name}.svg" for name in icons),
         "htmx.org/LICENSE",
         "htmx.org/dist/htmx.min.js",
     }
@@ -223,5 +226,5 @@ def test_subcommands_set_up_run_and_back_up_an_installation(installation: Instal
             read_until(web, "Running on")
             page = requests.get(f"{ports.public_url}/accounts/login/", timeout=60).text
             assets = re.findall(r'"(/static/[^"]+)"', page)
-            assert any("tabler" in asset for asset in assets)
+            assert any("recursive" in asset for asset in assets)
             assert {requests.get(ports.public_url + asset, timeout=60).status_code for asset in assets} == {200}

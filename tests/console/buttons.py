@@ -22,7 +22,7 @@ def refusal_of(service):
 def shown_buttons(html):
     """Return each button's label, and the text that describes it if it is disabled."""
     shown = {}
-    for attributes, label in re.findall(r'<(?:a|button) class="btn[^"]*"( id="[^>]*)>([^<]+)</', html):
+    for attributes, label in re.findall(r'<(?:a|button) class="button[^"]*"( id="[^>]*)>([^<]+)</', html):
         reason = re.search(r' disabled aria-describedby="([^"]+)"', attributes)
         shown[label] = unescape(re.search(f'id="{reason[1]}">.*</span> (.*)</p>', html)[1]) if reason else ""
     return shown

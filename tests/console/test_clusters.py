@@ -186,7 +186,7 @@ def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders:
     )
     text = browser(alice).get(page("cluster_live", orders.row.pk)).content.decode()
     assert "The archive arrives from Maven Central: 41 of 203 MB" in text
-    assert 'hue-busy">In progress<' in text
+    assert 'state moves">In progress<' in text
 
 
 @pytest.mark.parametrize("change", ["suspend", "revoke-access"])

@@ -7,98 +7,163 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
+from embedded.screenshots import PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
+from tests.e2e.page_checks import PageChecker
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
 
-
-def assert_fits(newcomer: BrowserUser) -> None:
-    """Assert that the page fits both a phone and a desktop screen."""
-    for size in (PHONE, DESKTOP):
-        assert newcomer.overflow(size) <= 0, f"{newcomer.page.url} is wider than {size[0]} pixels"
+FIRST_LOAD_BYTES = 150 * 1024
 
 
 @pytest.mark.timeout(900)
 def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
     with browser() as context:
         ada = BrowserUser(context.pages[0], stack.public_url)
+        checker = PageChecker(ada)
+        checker.crawl("/accounts/login/")
         ada.sign_up()
-        assert_fits(ada)
+        checker.check()
         ada.read_mail()
-        assert_fits(ada)
+        checker.check()
         ada.confirm()
-        assert_fits(ada)
+        checker.check()
         ada.create_organization("Harbour Coffee")
-        assert_fits(ada)
+        checker.check()
         ada.preview_cluster("orders")
-        assert_fits(ada)
+        checker.check()
         cluster_id = ada.create_cluster()
-        assert_fits(ada)
+        checker.check()
         # The operation's page keeps its steps. The cluster's page shows them only while it is in progress.
         ada.open("/operations")
         ada.page.locator("a[href^='/operations/']").first.click()
         expect(ada.page.locator("#live")).to_contain_text("Start the engine")
-        assert_fits(ada)
+        checker.check()
         ada.open(f"/clusters/{cluster_id}")
         ada.wait_for_phase("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
-        assert_fits(ada)
-        assert_selection_survives_refresh(ada)
+        checker.check()
+        assert_first_load_is_light(ada)
+        assert_refresh_disturbs_nothing(ada)
+        assert_finder_works_by_keyboard(ada, checker)
+        assert_theme_is_remembered(ada)
         env_file = ada.create_credential("order workers")
-        assert_fits(ada)
+        checker.check()
         assert re.search(r"^export ZEEBE_ADDRESS='\S+:\d+'$", env_file, re.MULTILINE)
         assert f"export ZEEBE_TOKEN_AUDIENCE='{cluster_id}'" in env_file
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
-        visit_other_pages(ada, cluster_id)
+        check_other_pages(ada, checker, cluster_id)
         assert ada.errors == []
-        assert_error_clears_on_typing(ada)
+        assert_error_clears_on_typing(ada, checker)
+        ada.open("/no/such/page")
+        checker.check()
+        assert checker.findings == []
 
 
-def assert_selection_survives_refresh(newcomer: BrowserUser) -> None:
+def assert_first_load_is_light(newcomer: BrowserUser) -> None:
+    page = newcomer.page
+    sizes = """() => ["navigation", "resource"].flatMap((type) => performance.getEntriesByType(type))
+        .map((entry) => [entry.name, entry.transferSize])"""
+    page.context.new_cdp_session(page).send("Network.clearBrowserCache")
+    page.goto(page.url)
+    first = page.evaluate(sizes)
+    assert [size > 0 for name, size in first if ".woff2" in name] == [True]
+    assert sum(size for _, size in first) < FIRST_LOAD_BYTES, first
+    page.goto(page.url)
+    assert [name for name, size in page.evaluate(sizes) if "/static/" in name and size] == []
+
+
+def assert_refresh_disturbs_nothing(newcomer: BrowserUser) -> None:
     page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
+    refresh = "htmx.ajax('GET', `${location.pathname}/live`, {source: '#live', target: '#live', swap: 'outerHTML'})"
+    places = "[...document.querySelectorAll('[id^=live]')].map((part) => part.getBoundingClientRect().toJSON())"
+    history, before = page.locator("#live-history").element_handle(), page.evaluate(places)
+    page.locator("#to-operations").focus()
     page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
-    page.evaluate("htmx.ajax('GET', `${location.pathname}/live`, {target: '#live', swap: 'outerHTML'})")
+    page.evaluate(refresh)
+    assert not history.evaluate("part => part.isConnected"), "a selection must not stop the other parts"
     assert page.evaluate("getSelection().toString()").strip() == endpoint.inner_text()
+    assert page.evaluate(places) == before
+    expect(page.locator("#to-operations")).to_be_focused()
     expect(page.get_by_role("button", name="Copy the endpoint")).to_be_visible()
 
+    page.locator("#more").press("Enter")
+    page.keyboard.press("ArrowDown")
+    page.evaluate(refresh)
+    expect(page.locator("#live .menu[open] a").first).to_be_focused()
+    page.keyboard.press("Escape")
+    expect(page.locator("#more")).to_be_focused()
 
-def assert_error_clears_on_typing(newcomer: BrowserUser) -> None:
+    page.get_by_role("button", name="Pause live updates").click()
+    history = page.locator("#live-history").element_handle()
+    page.evaluate(refresh)
+    assert history.evaluate("part => part.isConnected")
+
+
+def assert_finder_works_by_keyboard(newcomer: BrowserUser, checker: PageChecker) -> None:
+    page, overview = newcomer.page, newcomer.page.url
+    page.keyboard.press("Control+k")
+    expect(page.locator("#matches a").first).to_contain_text("orders")
+    checker.check()
+    page.keyboard.type("audit")
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Audit")
+    page.wait_for_load_state()
+    page.keyboard.press("Control+k")
+    expect(page.locator("#matches a").first).to_contain_text("orders")
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    page.wait_for_url(overview)
+
+
+def assert_theme_is_remembered(newcomer: BrowserUser) -> None:
+    page = newcomer.page
+    for scheme in ("dark", "light dark"):
+        page.locator("#account-menu").click()
+        page.get_by_role("button", name="Switch light or dark").click()
+        page.reload()
+        expect(page.locator("html")).to_have_css("color-scheme", scheme)
+
+
+def assert_error_clears_on_typing(newcomer: BrowserUser, checker: PageChecker) -> None:
     newcomer.open("/clusters/new")
-    page, errors = newcomer.page, newcomer.page.locator(".invalid-feedback, .is-invalid")
+    page, errors = newcomer.page, newcomer.page.locator(".error, [aria-invalid]")
     page.get_by_role("button", name="Create cluster").click()
     expect(errors).to_have_count(2)
-    page.wait_for_load_state()
+    checker.check()
     page.get_by_label("Name").fill("payments")
     expect(errors).to_have_count(0)
 
 
-def visit_other_pages(newcomer: BrowserUser, cluster_id: str) -> None:
-    """Assert that every other page a new user can reach renders and fits the screen."""
-    cluster = f"/clusters/{cluster_id}"
-    for path in (
-        "/clusters",
-        f"{cluster}/connect",
-        f"{cluster}/settings",
-        f"{cluster}/suspend",
-        f"{cluster}/revoke-access",
-        f"{cluster}/resize",
+def check_other_pages(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
+    """Add a backup, an API credential and an invitation, then check every page that a link leads to."""
+    page, cluster = newcomer.page, f"/clusters/{cluster_id}"
+    newcomer.open(f"{cluster}/backups")
+    page.get_by_role("button", name="Back up now").click()
+    newcomer.open("/api-credentials")
+    page.get_by_label("Name").fill("deployments")
+    page.get_by_label("View clusters").check()
+    page.get_by_role("button", name="Create credential").click()
+    checker.check()
+    newcomer.open("/members")
+    page.get_by_label("E-mail address").fill(f"guest-{newcomer.email}")
+    page.get_by_role("button", name="Send invitation").click()
+    newcomer.open("/backups")
+    expect(page.locator("#backup-rows")).to_contain_text("Completed", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    operation = page.request.get(f"{newcomer.public_url}/api/v1/operations").json()["items"][0]["id"]
+    member = page.request.get(f"{newcomer.public_url}/api/v1/members").json()["items"][0]["id"]
+    newcomer.open("/mailbox")
+    invitation = page.locator(f"article:has-text('guest-{newcomer.email}') a").first.inner_text()
+    # Nothing links to these pages for this user and this cluster.
+    unlinked = (
+        invitation.removeprefix(newcomer.public_url),
         f"{cluster}/upgrade",
-        f"{cluster}/backups",
-        f"{cluster}/delete",
-        f"{cluster}/credentials",
-        "/backups",
-        "/operations",
-        "/members",
-        "/api-credentials",
-        "/audit",
-        "/organization",
-        "/organizations/new",
-        "/accounts/password/change/",
-        "/accounts/email/",
-        "/accounts/sessions/",
-        "/accounts/2fa/",
-    ):
-        newcomer.open(path)
-        expect(newcomer.page.get_by_role("heading", level=1)).to_be_visible()
-        assert_fits(newcomer)
+        f"{cluster}/point-in-time",
+        f"{cluster}/point-in-time/restore?as_of=2026-01-01T00:00:00Z",
+        f"/operations/{operation}/force",
+        f"/members/{member}/remove",
+        f"/members/{member}/transfer",
+        "/accounts/logout/",
+    )
+    checker.crawl(cluster, *unlinked)
+    assert {"/audit", "/backups/*/restore", "/clusters/*/credentials/*/revoke", "/accounts/2fa/"} <= checker.checked

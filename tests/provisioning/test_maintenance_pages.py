@@ -20,7 +20,7 @@ def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person
         for url in urls:
             text = text_of(session, url)
             assert text.count("The region “Pretend” has been in maintenance") == 1, url
-            assert "hue-bad" not in text, url
+            assert " stops" not in text, url
             assert "/retry" not in text, url
 
     reconcile_repeatedly(cluster)

@@ -1,0 +1,62 @@
+"""What every page of the console must satisfy in a real browser, and a crawler that finds the pages."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from embedded.screenshots import DESKTOP, PHONE, BrowserUser
+from embedded.setup import CHECKOUT
+
+AXE = CHECKOUT / "node_modules/axe-core/axe.min.js"
+WIDE_SCREEN = (1920, 1080)
+
+_RUN_AXE = """async () => {
+  const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
+  const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
+  return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
+}"""
+_ID = re.compile(r"[0-9a-f-]{36}|(?<=/)\d+(?=/|$)|(?<=/invitations/).+|(?<=/confirm-email/).+")
+
+
+def kind_of(url: str) -> str:
+    """Return a page's path with each ID replaced by a star."""
+    return _ID.sub("*", urlsplit(url).path)
+
+
+@dataclass
+class PageChecker:
+    """Collects the findings of all pages, so that one run reports them all."""
+
+    user: BrowserUser
+    findings: list[str] = field(default_factory=list)
+    checked: set[str] = field(default_factory=set)
+
+    def check(self) -> None:
+        """Check that the open page fits every screen, and run axe on a phone in the dark and on a desktop by day."""
+        page = self.user.page
+        page.wait_for_load_state()
+        kind = kind_of(page.url)
+        self.checked.add(kind)
+        # The content security policy would refuse a script element.
+        page.evaluate(AXE.read_text())
+        for size, scheme in ((WIDE_SCREEN, None), (PHONE, "dark"), (DESKTOP, "light")):
+            found = ["it scrolls sideways"] if self.user.overflow(size) > 0 else []
+            if scheme:
+                page.emulate_media(color_scheme=scheme)
+                found += page.evaluate(_RUN_AXE)
+            self.findings += [f"{kind} at {size[0]} px: {finding}" for finding in found]
+
+    def crawl(self, *paths: str) -> None:
+        """Check these pages, and one page of each kind that their links lead to."""
+        queue, seen = deque(paths), {kind_of(path) for path in paths}
+        while queue:
+            self.user.open(queue.popleft())
+            self.check()
+            links = "a[href^='/']:not([download], [href^='/api/'])"
+            for link in self.user.page.eval_on_selector_all(links, "all => all.map(a => a.getAttribute('href'))"):
+                if kind_of(link) not in seen:
+                    seen.add(kind_of(link))
+                    queue.append(link)
