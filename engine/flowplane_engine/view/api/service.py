@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
-from flowplane_engine.view.api import instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api import diagram, instance, instances, overview, processes, repairs, waits
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
 from flowplane_engine.view.times import to_datetime
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 ROUTES: Final[Routes] = {
     **overview.ROUTES,
     **processes.ROUTES,
+    **diagram.ROUTES,
     **instances.ROUTES,
     **instance.ROUTES,
     **waits.ROUTES,
