@@ -161,7 +161,7 @@ def for_operation(operation: OperationDetail, actor: Actor, is_on_cluster_page: 
         and policy.is_control_relevant(control, *situations)
         and not (control is Control.CANCEL and is_cancel_redundant)
     ]
-    details = Button(f"open-{operation.id}", "Details", reverse("console:operation", args=[operation.id]), "bare")
+    details = Button(f"open-{operation.id}", "Details", reverse("console:operation", args=[operation.id]), "")
     return [*buttons, details] if is_on_cluster_page else buttons
 
 

@@ -106,6 +106,12 @@ def numbers_below(count: int) -> range:
 
 
 @register.filter
+def sentence_case(heading: str) -> str:
+    """Write one of allauth's headings, which capitalize every word, like the console's own."""
+    return heading.strip().capitalize()
+
+
+@register.filter
 def stage_label(stage: str) -> str:
     """Return a stage's name as the forms show it."""
     return STAGE_LABELS.get(stage, stage)

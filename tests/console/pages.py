@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from django.urls import reverse
@@ -35,3 +36,10 @@ def clusters(person: Person) -> ClusterQuerySet:
 def operations(person: Person) -> OrganizationQuerySet[Operation]:
     """Return the operations of a user's organization."""
     return Operation.objects.for_organization(person.organization.pk)
+
+
+def size_rows(html: str) -> dict[str, list[str]]:
+    """Return the texts in each row of a page's table of sizes, under the size's name."""
+    (table,) = re.findall(r'<table class="sizes">.*?<tbody>(.*?)</tbody>', html, re.DOTALL)
+    rows = [re.findall(r">([^<\n]+)<", row) for row in table.split("</tr>")[:-1]]
+    return {name: cells for name, *cells in rows}

@@ -22,7 +22,7 @@ def test_the_style_sheet_names_the_typeface_by_its_current_fingerprint(client: W
 
 
 def test_a_browser_that_accepts_gzip_gets_it(client: WebClient) -> None:
-    url = static("htmx/htmx.min.js")
+    url = static("console/content.css")
     plain = client.get(url, headers={"Accept-Encoding": "gzip;q=0"}).getvalue()
     response = client.get(url, headers={"Accept-Encoding": "gzip, br"})
     body = response.getvalue()

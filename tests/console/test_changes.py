@@ -13,7 +13,7 @@ from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
-from tests.console.pages import clusters, operations, page, text_of
+from tests.console.pages import clusters, operations, page, size_rows, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
 from tests.provisioning.rows import make_healthy
@@ -56,7 +56,7 @@ def test_three_nodes_are_resized_to_five_without_downtime(browser: Browser, alic
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     session, url = browser(alice), page("cluster_resize", cluster.pk)
     text = text_of(session, url)
-    assert "Resilient plus: 5 nodes" in text
+    assert size_rows(text)["Resilient plus"][1] == "5"
     assert "Downtime:" not in text
     assert session.post(url, {"generation": 1, "plan_type": "resilient-plus", "accept": "yes"}).status_code == 302
     cluster.refresh_from_db()
@@ -94,7 +94,7 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:
     session, url = browser(alice), page("cluster_resize", healthy.pk)
     text = text_of(session, url)
-    assert "Small plus: 1 node, 1 partition" in text
+    assert size_rows(text)["Small plus"][1:3] == ["1", "1"]
     assert "Resize the cluster to its previous size" in text
     session.post(url, {"generation": 1, "plan_type": "small-plus"})
     assert clusters(alice).get().size_id == "small-plus"

@@ -30,7 +30,7 @@ def test_a_valid_form_creates_a_cluster_and_shows_it(
     assert response.redirect_chain == [(page("cluster", row.pk), 302)]
     text = response.content.decode()
     assert "Creating" in text
-    assert "<dd>Development</dd>" in text
+    assert "<li>Development</li>" in text
     assert "Start the engine" in text
 
 
@@ -231,7 +231,7 @@ def test_a_deletion_can_be_undone_during_the_undo_window(
     session = browser(alice)
     text = session.get(page("cluster", orders.row.pk)).content.decode()
     assert "Deletion scheduled" in text
-    assert "Will be permanently deleted on" in text
+    assert "will be permanently deleted on" in text
     assert page("cluster_suspend", orders.row.pk) not in text
     session.post(page("cluster_restore", orders.row.pk), {"generation": 2})
     assert clusters(alice).get().lifecycle == "running"

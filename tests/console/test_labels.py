@@ -37,18 +37,18 @@ from provisioning.spec import Lifecycle
 from provisioning.verdicts import PRIORS, Verdict
 from tenants.roles import API_SCOPES, Role
 
-HUES = {"good", "busy", "slow", "bad", "you", "calm"}
+MARKS = {"runs", "moves", "waits", "stops", "done", ""}
 
 
 STATES = [*Phase, *Verdict, *OperationState, *OperationKind, *StepState, *BackupState, *BackupReason, *Role]
 
 
 @pytest.mark.parametrize("value", STATES)
-def test_every_state_has_a_readable_label_and_a_known_hue(value: object) -> None:
+def test_every_state_has_a_readable_label_and_a_known_mark(value: object) -> None:
     label = label_for(value)
     assert label.text[0].isupper()
     assert "_" not in label.text
-    assert label.hue in HUES
+    assert label.mark in MARKS
 
 
 def test_a_stored_value_has_the_same_label_as_its_enum_member() -> None:
@@ -124,20 +124,23 @@ def test_durations_are_short_and_have_units(seconds: float, text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "status", "hue"),
+    ("kind", "status", "mark"),
     [
-        (ConditionType.AVAILABLE, ConditionStatus.TRUE, "good"),
-        (ConditionType.AVAILABLE, ConditionStatus.FALSE, "calm"),
-        (ConditionType.AVAILABLE, ConditionStatus.UNKNOWN, "slow"),
-        (ConditionType.STALLED, ConditionStatus.TRUE, "bad"),
-        (ConditionType.STALLED, ConditionStatus.FALSE, "calm"),
+        (ConditionType.AVAILABLE, ConditionStatus.FALSE, ""),
+        (ConditionType.AVAILABLE, ConditionStatus.UNKNOWN, "waits"),
+        (ConditionType.STALLED, ConditionStatus.TRUE, "stops"),
     ],
 )
-def test_conditions_become_display_rows(kind: ConditionType, status: ConditionStatus, hue: str) -> None:
+def test_conditions_become_display_rows(kind: ConditionType, status: ConditionStatus, mark: str) -> None:
     (row,) = condition_rows([Condition(kind, status, "Reason", "a message")])
-    assert (row.hue, row.detail) == (hue, "a message")
+    assert (row.mark, row.detail) == (mark, "a message")
     assert row.title
     assert row.value
+
+
+def test_the_conditions_of_a_healthy_cluster_get_no_row() -> None:
+    available = Condition(ConditionType.AVAILABLE, ConditionStatus.TRUE, "Reason", "")
+    assert condition_rows([available, Condition(ConditionType.STALLED, ConditionStatus.FALSE, "Reason", "")]) == []
 
 
 def test_audited_changes_show_no_raw_names() -> None:

@@ -36,7 +36,7 @@ def test_a_link_switches_to_its_organization(
     }
     text = text_of(switched, page(name, ids.get(name, orders.row.pk)))
     assert "You are now in the organization" in text
-    assert f"<strong>Acorn (owner, {alice.organization.pk.hex[:6]})" in text
+    assert f"<span>Acorn (owner, {alice.organization.pk.hex[:6]})" in text
     assert switched.session[ORGANIZATION_KEY] == str(alice.organization.pk)
 
 
@@ -83,3 +83,14 @@ def test_the_members_page_posts_to_the_organization_it_was_opened_in(
     switched.post(action, dict(re.findall(r'name="(.+?)" value="(.+?)"', form)))
     invitation.refresh_from_db()
     assert invitation.revoked_at
+
+
+def test_the_link_of_a_tab_names_its_organization(switched: WebClient, browser: Browser, alice: Person) -> None:
+    (link,) = re.findall(r'href="([^"]+)" aria-current="page"', text_of(browser(alice), page("members")))
+    assert "You are now in the organization" in text_of(switched, link)
+    assert switched.session[ORGANIZATION_KEY] == str(alice.organization.pk)
+
+
+def test_a_link_cannot_name_an_organization_of_others(browser: Browser, alice: Person, birch: Organization) -> None:
+    for name in (birch.pk, "nonsense"):
+        assert browser(alice).get(page("members"), {"organization": name}).status_code == 404

@@ -377,3 +377,19 @@ def test_a_deletion_report_follows_the_store(
     assert sentence in words_of(text)
     assert ("data-poll" in text) == (report["store_emptied_at"] is None)
     assert (page("point_in_time", healthy.pk) in text) == (entries is KEPT)
+
+
+def test_times_are_shown_and_typed_in_the_readers_zone(browser: Browser, alice: Person, archived: Cluster) -> None:
+    session, other = browser(alice), browser(alice)
+    session.cookies["time_zone"] = "Asia/Kolkata"
+    text = text_of(session, page("point_in_time", archived.pk))
+    assert "Date and time (Asia/Kolkata)" in text
+    assert 'name="zone" value="Asia/Kolkata"' in text
+    local = minute(30) + timedelta(hours=5, minutes=30)
+    typed = {"at": f"{local:%Y-%m-%d %H:%M}", "zone": "Asia/Kolkata"}
+    assert f"{local:%H:%M} UTC+5:30" in words_of(session.get(page("point_in_time", archived.pk), typed).content)
+    # An address means the same time for every reader, with a zone in it or without.
+    assert other.get(page("point_in_time", archived.pk), typed).context["point"].as_of == minute(30)
+    assert link_of(show(session, archived, minute(30)), "act-copy") == copy_url(archived.pk, minute(30))
+    earliest = unescape(re.findall(r'Restorable from</dt><dd><a href="([^"]+)"', text)[0])
+    assert session.get(earliest).context["point"].as_of == minute(0)

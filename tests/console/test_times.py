@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from console.times import UnreadableTime, format_time, format_time_input, parse_time
+from console.times import UnreadableTime, format_time, format_time_input, parse_time, zone_named
 
 NOW = datetime(2027, 1, 2, 9, 30, 41, 500_000, tzinfo=UTC)
 
@@ -104,3 +104,19 @@ def test_a_shown_time_can_be_typed_again(second: int, shown: str) -> None:
     moment = NOW.replace(second=second, microsecond=0)
     assert format_time(moment) == shown
     assert parse_time(shown, NOW) == parse_time(format_time_input(moment), NOW) == moment
+
+
+@pytest.mark.parametrize(
+    ("name", "shown"),
+    [
+        ("Europe/Berlin", "25 Oct 2026 02:30 UTC+1"),  # the second 02:30 of that night
+        ("America/St_Johns", "24 Oct 2026 23:00 UTC-2:30"),
+        ("Europe/London", "25 Oct 2026 01:30 UTC"),
+        ("../../etc/passwd", "25 Oct 2026 01:30 UTC"),
+        ("", "25 Oct 2026 01:30 UTC"),
+    ],
+)
+def test_a_time_in_the_readers_zone_can_be_typed_again(name: str, shown: str) -> None:
+    moment, zone = datetime(2026, 10, 25, 1, 30, tzinfo=UTC), zone_named(name)
+    assert format_time(moment, zone) == shown
+    assert parse_time(shown, moment, zone) == parse_time(format_time_input(moment, zone), moment, zone) == moment

@@ -18,7 +18,7 @@ _RUN_AXE = """async () => {
   const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
   return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
 }"""
-_ID = re.compile(r"[0-9a-f-]{36}|(?<=/)\d+(?=/|$)|(?<=/invitations/).+|(?<=/confirm-email/).+")
+_ID = re.compile(r"(?<=/invitations/).+|(?<=/confirm-email/).+|[0-9a-f-]{36}|(?<=/)\d+(?=/|$)")
 
 
 def kind_of(url: str) -> str:
@@ -50,11 +50,12 @@ class PageChecker:
             self.findings += [f"{kind} at {size[0]} px: {finding}" for finding in found]
 
     def crawl(self, *paths: str) -> None:
-        """Check these pages, and one page of each kind that their links lead to."""
+        """Follow the links from these pages, and check one page of each kind that has not been checked yet."""
         queue, seen = deque(paths), {kind_of(path) for path in paths}
         while queue:
             self.user.open(queue.popleft())
-            self.check()
+            if kind_of(self.user.page.url) not in self.checked:
+                self.check()
             links = "a[href^='/']:not([download], [href^='/api/'])"
             for link in self.user.page.eval_on_selector_all(links, "all => all.map(a => a.getAttribute('href'))"):
                 if kind_of(link) not in seen:

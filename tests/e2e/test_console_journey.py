@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
+from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.stack import Stack
 
@@ -53,11 +53,16 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert f"export ZEEBE_TOKEN_AUDIENCE='{cluster_id}'" in env_file
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
         check_other_pages(ada, checker, cluster_id)
+        check_point_in_time(ada, checker, cluster_id)
+        check_operation_in_progress(ada, checker, cluster_id)
         assert ada.errors == []
         assert_error_clears_on_typing(ada, checker)
         ada.open("/no/such/page")
         checker.check()
         assert checker.findings == []
+        ada.page.evaluate("document.body.style.color = 'gray'")
+        checker.check()
+        assert any("color-contrast" in finding for finding in checker.findings), "axe must be able to find a fault"
 
 
 def assert_first_load_is_light(newcomer: BrowserUser) -> None:
@@ -136,7 +141,7 @@ def assert_error_clears_on_typing(newcomer: BrowserUser, checker: PageChecker) -
 
 
 def check_other_pages(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
-    """Add a backup, an API credential and an invitation, then check every page that a link leads to."""
+    """Add a backup, an archive, an API credential and an invitation, then check every page that a link leads to."""
     page, cluster = newcomer.page, f"/clusters/{cluster_id}"
     newcomer.open(f"{cluster}/backups")
     page.get_by_role("button", name="Back up now").click()
@@ -150,6 +155,14 @@ def check_other_pages(newcomer: BrowserUser, checker: PageChecker, cluster_id: s
     page.get_by_role("button", name="Send invitation").click()
     newcomer.open("/backups")
     expect(page.locator("#backup-rows")).to_contain_text("Completed", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    newcomer.open(f"{cluster}/archive")
+    page.get_by_role("button", name="Save setting").click()
+    newcomer.wait_for_phase("healthy")
+    newcomer.open("/accounts/2fa/totp/activate/")
+    checker.check()
+    page.get_by_label("Password").fill(PASSWORD)
+    page.get_by_role("button", name="Confirm").click()
+    page.wait_for_url("**/totp/activate/")
     operation = page.request.get(f"{newcomer.public_url}/api/v1/operations").json()["items"][0]["id"]
     member = page.request.get(f"{newcomer.public_url}/api/v1/members").json()["items"][0]["id"]
     newcomer.open("/mailbox")
@@ -158,12 +171,40 @@ def check_other_pages(newcomer: BrowserUser, checker: PageChecker, cluster_id: s
     unlinked = (
         invitation.removeprefix(newcomer.public_url),
         f"{cluster}/upgrade",
-        f"{cluster}/point-in-time",
-        f"{cluster}/point-in-time/restore?as_of=2026-01-01T00:00:00Z",
         f"/operations/{operation}/force",
         f"/members/{member}/remove",
         f"/members/{member}/transfer",
         "/accounts/logout/",
     )
+    # Other states of these pages have been checked.
+    checker.checked -= {"/clusters", "/clusters/*/credentials", "/api-credentials"}
     checker.crawl(cluster, *unlinked)
     assert {"/audit", "/backups/*/restore", "/clusters/*/credentials/*/revoke", "/accounts/2fa/"} <= checker.checked
+
+
+def check_point_in_time(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
+    page = newcomer.page
+    page.context.new_cdp_session(page).send("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Tokyo"})
+    newcomer.open("/clusters")  # This page reports the zone.
+    newcomer.open(f"/clusters/{cluster_id}/backups")
+    latest = page.locator("#archive-range a").last
+    expect(latest).to_contain_text("UTC+9", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    checker.check()
+    latest.click()
+    expect(page.get_by_label("Date and time (Asia/Tokyo)")).to_be_visible()
+    checker.check()
+    page.get_by_role("link", name="Restore to this time").click()
+    checker.check()
+
+
+def check_operation_in_progress(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
+    """Delete the cluster: the undo window keeps that operation open. Check the overview, and its menus."""
+    page = newcomer.page
+    newcomer.open(f"/clusters/{cluster_id}/delete")
+    page.get_by_label("Type the cluster’s name").fill("orders")
+    page.get_by_role("button", name="Delete cluster").click()
+    expect(page.locator(".way .now")).to_contain_text("undo window", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    checker.check()
+    for menu in ("#organization-menu", "#account-menu"):
+        page.locator(menu).click()
+        checker.check()

@@ -1,0 +1,67 @@
+"""The finder shows what the user may open in the current organization, and nothing else."""
+
+from __future__ import annotations
+
+import re
+from html import unescape
+
+import pytest
+
+from tenants.roles import Role
+from tests.console.pages import page
+from tests.factories import make_credential, make_person
+from tests.provisioning.rows import make_backup
+
+
+def found(session, query, **parameters):
+    response = session.get(page("find"), {"q": query, **parameters}, headers={"HX-Request": "true"})
+    assert response.status_code == 200
+    return [unescape(url) for url in re.findall(r'href="([^"]+)"', response.content.decode())]
+
+
+def test_names_and_pages_are_found_by_parts_of_their_words(browser, alice, orders):
+    session = browser(alice)
+    members = f"{page('members')}?organization={alice.organization.pk}"
+    assert found(session, "ORD")[0] == page("cluster", orders.row.pk)
+    assert found(session, "back ord") == [page("cluster_backups", orders.row.pk)]
+    assert found(session, "members") == found(session, alice.user.email) == [members]
+    assert found(session, "sessions") == ["/accounts/sessions/"]
+
+
+def test_the_pages_of_the_open_cluster_come_before_the_organizations(browser, alice, orders):
+    assert found(browser(alice), "backups", cluster=orders.row.pk)[0] == page("cluster_backups", orders.row.pk)
+
+
+def test_ids_are_found_only_in_their_own_organization(browser, alice, charlie, orders):
+    own, other = browser(alice), browser(charlie)
+    credential = make_credential(alice, scopes=["clusters:read"]).credential
+    ids = {
+        "cluster": orders.row.pk,
+        "operation": orders.current_operation_id,
+        "backup": make_backup(orders.row).pk,
+        "api_credential": credential.pk,
+    }
+    for name, value in ids.items():
+        assert found(own, f" {value} ") == [page(name, value)]
+        assert found(other, value) == []
+    assert found(own, credential.client_id) == [page("api_credential", credential.pk)]
+    assert found(other, credential.client_id) == found(other, "orders") == []
+
+
+def test_a_role_finds_nothing_that_it_cannot_open(browser, acorn, alice, orders):
+    session = browser(make_person(acorn, role=Role.BILLING))
+    credential = make_credential(alice, scopes=["clusters:read"]).credential
+    for query in ("credentials", "audit", "new cluster", credential.pk, credential.client_id):
+        assert found(session, query) == []
+
+
+def test_enter_opens_the_first_match(browser, alice, orders):
+    response = browser(alice).get(page("find"), {"q": "orders", "open": "first"})
+    assert response.headers["Location"] == page("cluster", orders.row.pk)
+
+
+@pytest.mark.parametrize("query", ["<b>tea</b>", "x" * 5000])
+def test_without_a_match_the_page_says_what_to_type(browser, alice, query):
+    text = browser(alice).get(page("find"), {"q": query, "open": "first"}).content.decode()
+    assert "Try a part of a name, or a whole ID." in text
+    assert "<b>" not in text
