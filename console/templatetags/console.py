@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Any
 from uuid import UUID
 
@@ -212,15 +212,19 @@ def minute_time(context: template.Context, moment: datetime) -> SafeString:
     return _time_element(context, moment, moment.replace(second=0, microsecond=0))
 
 
+def _zone_of(context: template.Context) -> tzinfo:
+    return context.get("reader_zone") or UTC
+
+
 def _time_element(context: template.Context, moment: datetime, shown: datetime) -> SafeString:
-    text = format_time(shown, context.get("reader_zone", UTC))
+    text = format_time(shown, _zone_of(context))
     return format_html('<time datetime="{}">{}</time>', moment.isoformat(), text)
 
 
 @register.simple_tag(takes_context=True)
 def time_ago(context: template.Context, moment: datetime) -> SafeString:
     """Render how long ago a time was, with the time itself as a tooltip."""
-    title = format_time(moment.replace(microsecond=0), context.get("reader_zone", UTC))
+    title = format_time(moment.replace(microsecond=0), _zone_of(context))
     return format_html('<time datetime="{}" title="{}">{}</time>', moment.isoformat(), title, ago(moment))
 
 
@@ -233,7 +237,7 @@ def backup_time(context: template.Context, row: Any) -> SafeString:
 @register.simple_tag(takes_context=True)
 def time_url(context: template.Context, cluster_id: UUID, moment: datetime) -> str:
     """Return the address of the page that shows a cluster at a time."""
-    zone = context.get("reader_zone", UTC)
+    zone = _zone_of(context)
     query = {"at": format_time_input(moment, zone)} | ({} if zone is UTC else {"zone": str(zone)})
     return reverse("console:point_in_time", args=[cluster_id], query=query)
 
