@@ -45,15 +45,24 @@ class Client:
         await self._channel.close(None)
 
 
-async def run_callers(clients: list[Client], process_id: str, callers: int, seconds: float) -> list[float]:
-    """Let each caller start one instance after the other and wait for its result; return how long each took."""
+async def run_callers(clients: list[Client], process_id: str, callers: int, seconds: float, rate: float) -> list[float]:
+    """Let each caller start one instance after the other and wait for its result; return how long each took.
+
+    Together they start at most `rate` instances a second.
+    """
     start = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=VARIABLES)
     request = messages.CreateProcessInstanceWithResultRequest(request=start, requestTimeout=RESULT_TIMEOUT_MS)
     durations: list[float] = []
-    end = time.perf_counter() + seconds
+    next_start = time.perf_counter()
+    end = next_start + seconds
 
     async def call_repeatedly(client: Client) -> None:
-        while (start_time := time.perf_counter()) < end:
+        nonlocal next_start
+        while time.perf_counter() < end:
+            next_start += 1 / rate
+            if (pause := next_start - time.perf_counter()) > 0:
+                await asyncio.sleep(pause)
+            start_time = time.perf_counter()
             await client.call("CreateProcessInstanceWithResult", request)
             durations.append(time.perf_counter() - start_time)
 
@@ -113,7 +122,7 @@ async def _main(options: argparse.Namespace) -> None:
         await start_instances(clients, options.process, options.start)
         return
     start_time = time.perf_counter()
-    durations = sorted(await run_callers(clients, options.process, options.callers, options.seconds))
+    durations = sorted(await run_callers(clients, options.process, options.callers, options.seconds, options.rate))
     seconds = time.perf_counter() - start_time
     result = {
         "instances": len(durations),
@@ -135,6 +144,7 @@ def main() -> None:
     parser.add_argument("--process", default="one")
     parser.add_argument("--callers", type=int, default=4)
     parser.add_argument("--seconds", type=float, default=10)
+    parser.add_argument("--rate", type=float, default=float("inf"), help="instances a second, at most")
     parser.add_argument("--start", type=int, default=0, help="only start this many instances")
     parser.add_argument("--job-types", default="work")
     parser.add_argument("--streams", action="store_true", help="workers use job streams instead of polling")

@@ -50,19 +50,20 @@ def run_callers(node: RunningNode, process_id: str, callers: int, seconds: float
     """Let callers start instances and wait for their results; return the round with the median rate."""
     options = ["--process", process_id, "--callers", str(callers), "--seconds"]
     _read(node, "callers", *options, str(WARM_UP_SECONDS))
-    rounds = [_run_round(node, *options, str(seconds)) for _ in range(ROUNDS)]
+    rounds = [run_round(node, *options, str(seconds)) for _ in range(ROUNDS)]
     return sorted(rounds, key=lambda run: run.rate)[ROUNDS // 2]
 
 
 def compare_cpu(node: RunningNode, baseline: RunningNode, process_id: str, callers: int, seconds: float) -> float:
     """Return a node's CPU per instance relative to the baseline. Rounds alternate, because machine speed drifts."""
     options = ["--process", process_id, "--callers", str(callers), "--seconds", str(seconds * ROUNDS / PAIRS)]
-    pairs = [(_run_round(node, *options), _run_round(baseline, *options)) for _ in range(PAIRS)]
+    pairs = [(run_round(node, *options), run_round(baseline, *options)) for _ in range(PAIRS)]
     # Means, so that the rounds with a snapshot count.
     return statistics.mean(run.cpu_ms for run, _ in pairs) / statistics.mean(other.cpu_ms for _, other in pairs)
 
 
-def _run_round(node: RunningNode, *options: str) -> Run:
+def run_round(node: RunningNode, *options: str) -> Run:
+    """Run callers once, with these options of `benchmark.load`."""
     before = node.cpu_seconds()
     result = _read(node, "callers", *options)
     cpu_seconds = node.cpu_seconds() - before

@@ -19,6 +19,13 @@ def process_tree(pid: int) -> list[int]:
     return pids
 
 
+def has_argument(pid: int, argument: str) -> bool:
+    """Return whether a process runs and has this argument."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return argument in Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+    return False
+
+
 def cpu_seconds(pids: list[int]) -> float:
     """Return the CPU time that processes have used, including that of their exited children."""
     ticks = 0

@@ -15,7 +15,7 @@ from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 from benchmark.credentials import AUDIENCE, write_credentials
-from benchmark.processes import cpu_seconds, free_port, memory_mb, process_tree, proportional_memory_mb
+from benchmark.processes import cpu_seconds, free_port, has_argument, memory_mb, process_tree, proportional_memory_mb
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -75,7 +75,7 @@ class RunningNode:
             management.connect(str(self.folder / "data" / "management.sock"))
             management.sendall(b"POST /snapshot HTTP/1.1\r\n\r\n")
             while not select.select([management], [], [], 0.05)[0]:
-                peak = max(peak, proportional_memory_mb(process_tree(self._process.pid)))
+                peak = max(peak, proportional_memory_mb(self._list_engine()))
             if not (response := management.recv(1024)).startswith(b"HTTP/1.1 200"):
                 raise RuntimeError(f"The snapshot failed: {response!r}")
         return peak
@@ -105,11 +105,19 @@ class RunningNode:
 
     def cpu_seconds(self) -> float:
         """Return the CPU time of node and log server so far."""
-        return cpu_seconds(process_tree(self._process.pid))
+        return cpu_seconds(self._list_engine())
+
+    def list_view(self) -> list[int]:
+        """Return the id of the view's process, if it runs."""
+        return [pid for pid in process_tree(self._process.pid) if has_argument(pid, "flowplane_engine.view")]
+
+    def _list_engine(self) -> list[int]:
+        view = self.list_view()
+        return [pid for pid in process_tree(self._process.pid) if pid not in view]
 
     def memory_mb(self, *, with_log_server: bool) -> float:
         """Return the memory of the node, with its log server or without."""
-        return memory_mb(process_tree(self._process.pid) if with_log_server else [self._process.pid])
+        return memory_mb(self._list_engine() if with_log_server else [self._process.pid])
 
     def _is_ready(self) -> bool:
         try:

@@ -55,7 +55,7 @@ class Machines(Cluster):
                 host=network.address(node_id),
                 program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + _MAIN),
                 wrapper=network.enter(node_id),
-                environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET},
+                environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET, "FLOWPLANE_ENGINE_VIEW": "yes"},
             )
             self._stack.push(self.nodes[node_id])
 

@@ -44,6 +44,11 @@ def break_cluster(cluster, workload, arguments):
     print(f"{faults.kills} processes killed; {dict(counts)}")
 
 
+def has_current_view(node):
+    status = node.status()
+    return (status["view"], status["unviewed_records"]) == ("current", 0)
+
+
 def keep_evidence(cluster, history, folder):
     """The disks and the nodes' output end with the run."""
     (folder / "history.jsonl").write_text(
@@ -70,6 +75,7 @@ def main():
                 break_cluster(cluster, workload, arguments)
             orders = workload.finish()
             cluster.wait_until_equal()
+            cluster.wait_until(lambda: has_current_view(cluster.nodes[0]))
             counts = [node.instances_started() for node in cluster.nodes.values()]
         finally:
             keep_evidence(cluster, workload.history, arguments.folder)

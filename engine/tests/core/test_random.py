@@ -5,7 +5,6 @@ from contextlib import suppress
 from random import Random
 
 import pytest
-from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import (
     ConditionSubscription,
@@ -14,7 +13,7 @@ from flowplane_engine.core.instances import (
     MessageSubscription,
     SignalSubscription,
 )
-from flowplane_engine.core.modification import Activation, Modification
+from tests.core.disturbances import disturb, find_ad_hoc_subprocesses
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
 
@@ -55,10 +54,6 @@ def run_to_completion(scenario):
                 case ConditionSubscription() if wait.element is wait.owner.element:
                     scenario.do(scenario.engine.set_variables, wait.owner.key, b'{"open":true}', is_local=True)
     raise AssertionError(f"these do not end: {scenario.active()}")
-
-
-def find_ad_hoc_subprocesses(scenario):
-    return [it for it in scenario.engine.state.instances.values() if it.element.behavior is Behavior.AD_HOC]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -105,106 +100,3 @@ def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
             scenario.wait(0.01)
             scenario.check_reasons()
     scenario.check()
-
-
-def disturb(scenario, random, wait):
-    """Apply a random action to a wait. Return whether a join may now wait for a token that was removed."""
-    engine = scenario.engine
-    match random.choice(
-        ["time", "node", "migrate", "end", "repeat", "variables", "improvise", "nonsense", *["event"] * 5]
-    ):
-        case "time":
-            scenario.wait(1)
-        case "node":
-            scenario.restore_from_snapshot()
-        case "migrate":
-            # The same process in another version: nothing may change for the instance.
-            changed = engine.state.latest["process"].xml + b" "
-            (deployed,) = scenario.do(engine.deploy, [("model.bpmn", changed)])
-            scenario.do(engine.migrate_instance, scenario.root(wait.owner).key, deployed.model.key, {})
-        case "variables":
-            variables = b'{"own":2,"new":%d}' % random.randrange(2, 7)
-            scenario.do(engine.set_variables, wait.owner.key, variables, is_local=random.random() < 0.5)
-        case "improvise" if subprocesses := find_ad_hoc_subprocesses(scenario):
-            improvise(scenario, random, random.choice(subprocesses))
-        case "nonsense":
-            expect_no_change(scenario, random, wait)
-        case "end" if not wait.owner.is_process_instance:
-            return modify(scenario, wait, [])
-        case "repeat" if isinstance(wait, Job):
-            return modify(scenario, wait, [Activation(wait.owner.element.id)])
-        case _:
-            react(scenario, random, wait)
-    return False
-
-
-def improvise(scenario, random, subprocess):
-    """Activate elements of an ad hoc subprocess; that is refused unless it is running."""
-    firsts = [it.id for it in subprocess.element.ad_hoc.elements.values() if not it.incoming]
-    elements = [(it, b'{"new":4}') for it in random.choices(firsts, k=random.randrange(3))]
-    with suppress(CommandRejected):
-        activate = scenario.engine.activate_ad_hoc_elements
-        scenario.do(activate, subprocess.key, elements, cancels_remaining=random.random() < 0.3)
-
-
-def modify(scenario, wait, activations):
-    """Take a token away, and perhaps put it back; that is refused within loops and called processes."""
-    try:
-        scenario.do(
-            scenario.engine.modify_instance, scenario.root(wait.owner).key, Modification(activations, [wait.owner.key])
-        )
-    except CommandRejected:
-        return False
-    return True
-
-
-def react(scenario, random, wait):
-    """Complete or fail a wait."""
-    engine = scenario.engine
-    match wait:
-        case Incident():
-            scenario.do(engine.resolve_incident, wait.key)
-        case MessageSubscription():
-            scenario.publish(wait.name, wait.correlation_key, {"news": 1}, ttl=random.choice([0, 5]))
-        case SignalSubscription():
-            scenario.signal(wait.name, {"alarm": 1})
-        case ConditionSubscription():
-            scenario.do(engine.set_variables, wait.owner.key, b'{"open":true,"new":7}', is_local=True)
-        case Job(is_blocked=False):
-            scenario.take("work", 100)
-            match random.randrange(6):
-                case 0 if wait.is_active:
-                    scenario.do(engine.fail_job, wait.key, random.randrange(2), random.choice([0, 1000]), "broken")
-                case 1:
-                    scenario.do(engine.throw_error, wait.key, random.choice(["E", "other"]))
-                case _:
-                    scenario.do(engine.complete_job, wait.key, b'{"done":true}')
-
-
-def expect_no_change(scenario, random, wait):
-    """Send a command that cannot be done."""
-    engine = scenario.engine
-    before = engine.snapshot()
-    # An instance that is about to end has no token that another process could lack a place for.
-    unsuitable_key = engine.state.latest["called"].key if scenario.root(wait.owner).child_count else wait.key
-    command, *arguments = random.choice(
-        [
-            (engine.complete_job, wait.owner.key),
-            (engine.cancel_instance, wait.key),
-            (engine.resolve_incident, wait.owner.key),
-            (engine.create_instance, "unknown"),
-            (engine.deploy, [("good.bpmn", CALLED + b" "), ("bad.bpmn", b"<definitions/>")]),
-            (
-                engine.modify_instance,
-                scenario.root(wait.owner).key,
-                Modification([Activation("unknown")], [wait.owner.key]),
-            ),
-            (engine.migrate_instance, scenario.root(wait.owner).key, unsuitable_key, {}),
-            (engine.activate_ad_hoc_elements, scenario.root(wait.owner).key, [("unknown", b"{}")]),
-            (engine.evaluate_conditions, b"{}", wait.key),
-            (engine.update_job_retries, wait.key, 0),
-        ]
-    )
-    with pytest.raises(CommandRejected):
-        scenario.do(command, *arguments)
-    assert engine.snapshot() == before

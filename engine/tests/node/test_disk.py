@@ -1,43 +1,18 @@
 """A node on a small disk of its own, which becomes full."""
 
-import os
-import shutil
-import subprocess
 import time
-from pathlib import Path
 
 import grpc
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.process import ROOT, NodeProcess, suspend
-
-MEGABYTE = 1024 * 1024
-
-
-class SmallDisk:
-    """A file system in a namespace of its own, so that it needs no root and is gone with the test."""
-
-    def __init__(self, holder, path):
-        self.path = path
-        self.enter = ["nsenter", f"--target={holder}", "--user", "--mount", "--preserve-credentials"]
-        self._filler = Path(f"/proc/{holder}/root{path}/filler")
-
-    def fill(self, free_megabytes):
-        with self._filler.open("wb") as file:
-            size = shutil.disk_usage(self._filler).free - free_megabytes * MEGABYTE
-            os.posix_fallocate(file.fileno(), 0, size)
-
-    def free(self):
-        self._filler.unlink()
+from tests.node.small_disk import MEGABYTE, mounted
 
 
 @pytest.fixture
 def disk(tmp_path):
-    script = 'mount -t tmpfs -o size=96m disk "$0" && echo mounted && exec cat'
-    command = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, tmp_path]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        assert holder.stdout.readline() == b"mounted\n"
-        yield SmallDisk(holder.pid, tmp_path)
+    with mounted(tmp_path, 96) as disk:
+        yield disk
 
 
 @pytest.fixture

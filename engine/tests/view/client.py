@@ -1,6 +1,6 @@
 """Asks the view of a running node."""
 
-import httpx
+import psutil
 from tests.cluster.client import wait_until
 from tests.rest.client import Rest, result_of
 
@@ -14,27 +14,19 @@ class ViewClient(Rest):
         return self.http.request(method, url, params=parameters, json=json, headers=headers)
 
     def ask(self, path, **parameters):
-        """Return an answer that shows everything that was acknowledged before."""
-
-        def ask_once():
-            try:
-                response = self.request("GET", path, **parameters)
-            except httpx.TransportError:
-                return None
-            if response.status_code == 503:
-                return None
-            result = result_of(response)
-            return result if result["view"]["age_ms"] == 0 else None
-
-        self._catch_up()
-        return wait_until(ask_once)
+        """Return an answer that shows everything that the view's node had before."""
+        wait_until(lambda: self._ask_once("repairs"))
+        return wait_until(lambda: self._ask_once(path, **parameters))
 
     def keys(self, path="instances", **parameters):
         return [item["key"] for item in self.ask(path, **parameters)["items"]]
 
-    def _catch_up(self):
-        def is_current():
-            response = self.request("GET", "repairs")
-            return response.status_code != 503 and result_of(response)["view"]["age_ms"] == 0
+    def _ask_once(self, path, **parameters):
+        response = self.request("GET", path, **parameters)
+        return response.status_code != 503 and result_of(response)["view"]["age_ms"] == 0 and response.json()
 
-        wait_until(is_current)
+
+def find_view(node):
+    """Return a node's view process, or None."""
+    children = psutil.Process(node.process.pid).children()
+    return next((it for it in children if "flowplane_engine.view" in it.cmdline()), None)

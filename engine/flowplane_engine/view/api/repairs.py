@@ -34,10 +34,14 @@ SELECT instance AS instance_key, replace(state, 'sent', 'pending') AS state, mes
 FROM repair_items WHERE rowid = ?"""
 
 
+class _RepairFilter(InstanceFilter, kw_only=True):
+    limit: int = 0
+
+
 class _NewRepair(Input, kw_only=True):
     action: AnyAction
     instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
-    filter: InstanceFilter | None = None
+    filter: _RepairFilter | None = None
     dry_run: bool = False
     requested_by: Annotated[str, msgspec.Meta(max_length=300)] = ""
 
@@ -61,10 +65,12 @@ def _start(request: ViewRequest) -> Json:
     return _describe(request, request.view.repairs.add(body.action, instances, body.requested_by))
 
 
-def _select(request: ViewRequest, wanted: InstanceFilter) -> list[int]:
+def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
     # Ignoring these would repair more instances than the caller means.
-    if (wanted.limit, wanted.cursor, wanted.order) != (Page().limit, "", None):
+    if wanted.limit or wanted.cursor or wanted.order:
         raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
+    if wanted == _RepairFilter():
+        raise Refused('The filter is empty. To repair every running instance, give {"state": "active"}.')
     listing = select_instances(request, wanted)
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
     found = listing.find(request.database, Page(order="asc"), MAX_INSTANCES + 1)

@@ -22,6 +22,8 @@ def compile_condition(text: str) -> tuple[str, list[Any]]:
     if not found or not path:
         raise Refused(f"{text[:100]!r} is not a condition such as orderId = 10482, customer.city ~ bonn or total > 99.")
     name, operator, operand = path[1], found[2], found[3] or ""
+    if not path[2] and operator is None:
+        return "name = ?", [name]
     if not path[2] and operator in ("=", "=="):
         forms = _list_json_forms(operand)
         marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))

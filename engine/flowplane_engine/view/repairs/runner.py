@@ -29,7 +29,8 @@ CREATE TABLE IF NOT EXISTS repair_items (repair, instance, state, changed_at, la
 CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
 """
 _ITEMS: Final = """
-SELECT repair, instance, changed_at, last_key FROM repair_items WHERE state = ? ORDER BY repair DESC LIMIT ?"""
+SELECT repair, instance, changed_at, last_key FROM repair_items
+WHERE state = ? ORDER BY repair DESC, rowid DESC LIMIT ?"""
 _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
@@ -60,7 +61,8 @@ class RepairRunner:
         with transaction(self._database):
             values = kind, msgspec.json.encode(action), requested_by, now
             repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL)", values).lastrowid
-            items = ((repair, instance, now) for instance in instances)
+            # They are taken from the end.
+            items = ((repair, instance, now) for instance in reversed(instances))
             self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
         self._has_work.set()
         assert repair is not None

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.stalls.pace import MIN_WAIT_MS, find_limit
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
-from flowplane_engine.view.times import DAY, HOUR, describe_duration
+from flowplane_engine.view.times import DAY, HOUR, MINUTE, describe_duration
 
 if TYPE_CHECKING:
     import sqlite3
@@ -17,7 +17,8 @@ _MIN_MESSAGES: Final = 3
 _MAX_NAMES: Final = 200
 # The newest messages of a name that are looked at, in each state.
 _MAX_MESSAGES: Final = 500
-_NEVER_RECEIVED_MS: Final = HOUR
+# How long messages may lie unclaimed if none of their name has ever been received.
+_NEVER_RECEIVED_MS: Final = 20 * MINUTE
 _NAMES: Final = f"""
 SELECT DISTINCT name FROM (
     SELECT * FROM (SELECT name FROM messages WHERE state = 'unmatched' AND published_at > ?1 ORDER BY published_at DESC

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.stalls.calendar import Calendar
@@ -28,24 +29,35 @@ _ASSUMED_SPREAD: Final = 0.6
 _ASSUMED_WAITS: Final = 1
 _SPREADS: Final = 3.0
 _MIN_FACTOR: Final = 1.5
+# Waits of two kinds, such as with and without a retry, would look like a very heavy tail.
+_MAX_FACTOR: Final = 10.0
 _MIN_WORKING_MS: Final = 60 * MINUTE
 _KEPT_MS: Final = MINUTE
 
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """An element's past. `calendar` is set if its waits pause outside working hours."""
+    """An element's past.
+
+    Attributes:
+        limit: for one wait.
+        standstill_limit: for the time in which tokens wait and none ends. In a backlog, that is much shorter.
+        calendar: set if the waits pause outside working hours. The limits are then in working time.
+    """
 
     count: int
     typical: float
     longest: int
+    last_ended_at: int
     limit: float
+    standstill_limit: float
     calendar: Calendar | None
 
-    def find_cutoff(self, now: int) -> int:
-        """Return the time before which a wait must have begun to be too long."""
-        by_calendar = now - int(self.limit) if self.calendar is None else self.calendar.go_back(now, self.limit)
-        return min(by_calendar, now - MIN_WAIT_MS)
+    def find_cutoff(self, now: int, limit: float) -> int:
+        """Return the time before which something must have begun to exceed a limit."""
+        if self.calendar is None:
+            return now - int(max(limit, MIN_WAIT_MS))
+        return self.calendar.go_back(now, max(limit, min(_MIN_WORKING_MS, self.calendar.working_day)))
 
 
 class Paces:
@@ -70,17 +82,19 @@ class Paces:
         count = sum(slot[0] for slot in slots)
         if count < _MIN_WAITS:
             return None
-        waits = [(ended_at - longest, ended_at) for *_, longest, ended_at in slots]
+        waits = sorted(((ended_at - longest, ended_at) for *_, longest, ended_at in slots), key=lambda wait: wait[1])
         typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
         calendar = Calendar.learn((until for _, until in waits), now)
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
         # A machine that only gets work by day would also do it at night.
-        if calendar is not None and (role == "user_task" or has_paused(calendar, waits)):
-            limit = max(
-                find_limit(calendar.measure(*wait) for wait in waits), min(_MIN_WORKING_MS, calendar.working_day)
-            )
-            return Pace(count, typical, longest, limit, calendar)
-        return Pace(count, typical, longest, find_limit(until - since for since, until in waits), None)
+        if calendar is not None and role != "user_task" and not has_paused(calendar, waits):
+            calendar = None
+        standstills = [waits[0], *((max(earlier[1], later[0]), later[1]) for earlier, later in pairwise(waits))]
+        limit, standstill_limit = (
+            find_limit(calendar.measure(since, until) if calendar else until - since for since, until in periods)
+            for periods in (waits, standstills)
+        )
+        return Pace(count, typical, longest, waits[-1][1], limit, standstill_limit, calendar)
 
 
 def has_paused(calendar: Calendar, periods: list[tuple[int, int]]) -> bool:
@@ -94,4 +108,4 @@ def find_limit(durations: Iterable[float]) -> float:
     # Hill's estimate of a tail's weight.
     excess = sum(value - tail[-1] for value in tail)
     spread = (excess + _ASSUMED_SPREAD * _ASSUMED_WAITS) / (len(tail) - 1 + _ASSUMED_WAITS)
-    return math.exp(tail[0] + max(math.log(_MIN_FACTOR), _SPREADS * spread))
+    return math.exp(tail[0]) * min(max(math.exp(_SPREADS * spread), _MIN_FACTOR), _MAX_FACTOR)

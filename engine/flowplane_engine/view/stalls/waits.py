@@ -6,13 +6,14 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.stalls.pace import MIN_WAIT_MS
 from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
-from flowplane_engine.view.times import describe_duration
+from flowplane_engine.view.times import MINUTE, describe_duration
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-    from flowplane_engine.view.stalls.pace import Paces
+    from flowplane_engine.view.stalls.pace import Pace, Paces
+    from flowplane_engine.view.stalls.stall import Place
 
 _CANDIDATES: Final = """
 SELECT process_id, element_id, max(role) FROM steps s WHERE role IN ('job', 'user_task', 'event')
@@ -35,14 +36,35 @@ def find_long_waits(database: sqlite3.Connection, now: int, paces: Paces, explai
         place = find_place(database, process_id, element_id)
         if place in known or (pace := paces.find(place, now)) is None:
             continue
-        tokens = Tokens(_TOKENS.format(steps=place.step_list), (pace.find_cutoff(now),))
+        stands_still = role == "job" and _stands_still(database, now, place, pace)
+        cutoff = pace.find_cutoff(now, pace.standstill_limit if stands_still else pace.limit)
+        tokens = Tokens(_TOKENS.format(steps=place.step_list), (cutoff,))
         count, since = tokens.summarize(database)
         if count:
-            waited = describe_duration(now - since)
-            explanation = (
-                f"The oldest of {count_of(count, 'token')} has waited {waited}. The last {pace.count:,} typically "
-                f"took {describe_duration(pace.typical)}, and none more than {describe_duration(pace.longest)}."
-            )
-            explanation += " Nights and days off are not counted." if pace.calendar else ""
-            summary = f"Waiting {waited}, usually {describe_duration(pace.typical)}"
+            summary, explanation = _explain(pace, count, now - since, now - pace.last_ended_at if stands_still else 0)
             yield Stall(Reason.LONG_WAIT, summary, explanation, _ADVICE[role], count, since, "", place, tokens)
+
+
+def _stands_still(database: sqlite3.Connection, now: int, place: Place, pace: Pace) -> bool:
+    """Return whether a queue of jobs has stopped moving. Jobs that workers hold may take as long as any before."""
+    cutoff = pace.find_cutoff(now, pace.standstill_limit)
+    # The pace may be a minute old.
+    if database.execute(
+        f"SELECT 1 FROM pace WHERE step IN {place.step_list} AND slot >= ?", (cutoff - MINUTE,)
+    ).fetchone():
+        return False
+    queued = f"SELECT 1 FROM waits WHERE kind = 'job' AND state = 'ready' AND step IN {place.step_list} AND since < ?"
+    return pace.last_ended_at < cutoff and bool(database.execute(queued, (cutoff,)).fetchone())
+
+
+def _explain(pace: Pace, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
+    waited, typical = describe_duration(waited_ms), describe_duration(pace.typical)
+    if standstill_ms and waited_ms <= pace.limit:
+        summary = f"No job completed for {describe_duration(standstill_ms)}"
+        return summary, f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
+    explanation = (
+        f"The oldest of {count_of(count, 'token')} has waited {waited}. The last {pace.count:,} typically took "
+        f"{typical}, and none more than {describe_duration(pace.longest)}."
+    )
+    explanation += " Nights and days off do not count towards the limit." if pace.calendar else ""
+    return f"Waiting {waited}, usually {typical}", explanation

@@ -41,7 +41,7 @@ def find_missing_workers(database: sqlite3.Connection, now: int, paces: Paces) -
             continue
         place = find_place(database, process_id, element_id)
         pace = paces.find(place, now)
-        is_job_late = pace is not None and since < pace.find_cutoff(now)
+        is_job_late = pace is not None and since < pace.find_cutoff(now, pace.limit)
         if is_job_late or (_is_absence_unusual(periods, now) if periods else now - since > _FIRST_WORKER_MS):
             tokens = Tokens(_TOKENS.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)

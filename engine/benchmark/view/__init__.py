@@ -1,0 +1,1 @@
+"""Measures the view: `python -m benchmark.view`."""

@@ -1,0 +1,132 @@
+"""Times questions to a file with a million orders, which are copies of a thousand that the engine has run."""
+
+from __future__ import annotations
+
+import json
+import statistics
+import time
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.node.records import StoredBatch
+from flowplane_engine.view.api.request import View
+from flowplane_engine.view.api.service import answer
+from flowplane_engine.view.follower import Follower
+from flowplane_engine.view.protocol import LogRange, Progress, Question
+from flowplane_engine.view.repairs.runner import RepairRunner
+from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.store.database import measure_bytes, open_database, transaction
+from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.view.times import HOUR, SECOND
+
+from benchmark.figures import Figure
+from benchmark.models import ORDER, model
+
+if TYPE_CHECKING:
+    import sqlite3
+    from pathlib import Path
+
+    from flowplane_engine.view.protocol import Answer, Command
+
+SAMPLE = 1000
+COPIES = 1000
+OPEN_SHARE = 10
+REPEATS = 5
+_START = 1_800_000_000_000
+_KEYS_OF_A_COPY = 100_000
+_KEY_COLUMNS = {"key", "instance", "parent", "scope", "owner"}
+_TIME_COLUMNS = {"started_at", "ended_at", "waiting_since", "since", "raised_at"}
+_LISTS = (
+    "instances",
+    "instances?process=order&state=active",
+    "instances?state=completed&cursor={middle}",
+    "instances?state=incident",
+    "instances?element=stock",
+    "instances?variable=orderId=o-500-500",
+    "instances?variable=amount=99.5",
+    "incidents",
+    "jobs?type=notify",
+)
+
+
+def measure_questions(_: list[str], folder: Path) -> list[Figure]:
+    """Time list pages and the search for stalls, as the view's process runs them."""
+    with closing(open_database(folder / "view.db")) as database:
+        now = _run_sample(database) + 10 * HOUR
+        _copy_sample(database)
+        follower = Follower(
+            database, Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
+        )
+        view = View(database, follower, StallFinder(database), RepairRunner(database, follower, _send_nothing))
+        stalls_ms = _time(view, "stalls")
+        stuck = json.loads(answer(view, Question("GET", "stalls", b"", None)).body)["stuck_count"]
+        pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}
+        megabytes = measure_bytes(database)[0] / 1e6
+    slowest = max(pages, key=lambda path: pages[path])
+    method = (
+        f"the slowest of {len(pages)} lists, `{slowest}`; the others {min(pages.values()):.0f} to "
+        f"{sorted(pages.values())[-2]:.0f} ms; median of {REPEATS}; a file of {megabytes:,.0f} MB"
+    )
+    return [
+        Figure(f"list page at {SAMPLE * COPIES:,} instances", pages[slowest], 50, "ms", method),
+        Figure(
+            f"all stalls at {SAMPLE * COPIES // OPEN_SHARE:,} open", stalls_ms / 1000, 0.5, "s", f"{stuck:,} are stuck"
+        ),
+    ]
+
+
+def _run_sample(database: sqlite3.Connection) -> int:
+    """Run orders, and leave a tenth of them open at each of their tasks: ready, activated, or with an incident."""
+    engine, batches = Engine(), []
+    engine.deploy([("order.bpmn", model("order", ORDER))])
+    for number in range(SAMPLE):
+        engine.set_time(_START + number * SECOND)
+        variables = {"orderId": f"o-{number}", "amount": 99.5, "customer": {"name": "Ada", "country": "SE"}}
+        instance = engine.create_instance("order", json.dumps(variables).encode())
+        is_open = number % OPEN_SHARE == 0
+        for _ in range(number % len(ORDER) if is_open else len(ORDER)):
+            engine.complete_job(instance.children[0].waits[0].key)
+        if is_open and number % (2 * OPEN_SHARE) == 0:
+            engine.throw_error(instance.children[0].waits[0].key, "declined")
+        batches.append(StoredBatch(engine.state.now, engine.take_events()))
+    Projection(database).store_batches(batches, len(batches))
+    return engine.state.now
+
+
+def _copy_sample(database: sqlite3.Connection) -> None:
+    cache = database.execute("PRAGMA cache_size").fetchone()[0]
+    database.execute("PRAGMA cache_size = -1000000")
+    for table in ("instances", "elements", "variables", "waits", "incidents"):
+        columns = [column[1] for column in database.execute(f"PRAGMA table_info({table})")]
+        with transaction(database):
+            database.execute(f"CREATE TEMP TABLE sample AS SELECT * FROM {table}")
+            copy = f"INSERT INTO {table} SELECT {', '.join(map(_shift, columns))} FROM sample"
+            database.executemany(copy, [(number,) for number in range(1, COPIES)])
+            database.execute("DROP TABLE sample")
+    database.executescript(f"PRAGMA wal_checkpoint(TRUNCATE); PRAGMA cache_size = {cache};")
+
+
+def _shift(column: str) -> str:
+    if column in _KEY_COLUMNS:
+        return f"{column} + ?1 * {_KEYS_OF_A_COPY}"
+    if column == "value":
+        return "replace(value, '\"o-', '\"o-' || ?1 || '-')"
+    return f"{column} + ?1" if column in _TIME_COLUMNS else column
+
+
+def _time(view: View, target: str) -> float:
+    milliseconds = []
+    for _ in range(REPEATS):
+        # Time passes, so that no result is used again.
+        view.follower.progress.now += 100 * SECOND
+        view.follower.as_of, started_at = view.follower.progress.now, time.perf_counter()
+        response = answer(view, Question("GET", target, b"", None))
+        milliseconds.append((time.perf_counter() - started_at) * 1000)
+        if response.detail or not json.loads(response.body)["items"]:
+            raise RuntimeError(f"{target} has found nothing. {response.detail}")
+    return statistics.median(milliseconds)
+
+
+async def _send_nothing(_: Command) -> Answer:
+    raise RuntimeError("There is no engine.")

@@ -1,0 +1,15 @@
+import pytest
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+
+
+@pytest.fixture
+def node(tmp_path):
+    with NodeProcess(tmp_path / "data", "--view", "yes") as node:
+        yield node
+
+
+@pytest.fixture
+def client(node):
+    with ViewClient(node.port, retries=True) as client:
+        yield client

@@ -1,0 +1,142 @@
+"""The view as a process beside real nodes: it follows them, and is never in their way."""
+
+import shutil
+
+import psutil
+from tests.bpmn.build import catch, end, message, process, service_task, start
+from tests.cluster.client import wait_until
+from tests.cluster.nodes import Cluster
+from tests.gateway.tokens import AUDIENCE, Issuer
+from tests.node.process import ONE_TASK, ROOT, NodeProcess
+from tests.node.small_disk import mounted
+from tests.rest.client import assert_refused
+from tests.view.client import ViewClient, find_view
+
+CANARY = "canary-7f3a"
+
+
+def truncate_log(node, client):
+    """Start two instances, each followed by a snapshot."""
+    keys = []
+    for _ in range(2):
+        keys.append(client.start())
+        assert node.request("/snapshot", "POST")[0] == 200
+    return keys
+
+
+def test_the_view_starts_with_the_first_deployment_and_ends_with_its_node(node, client):
+    assert (find_view(node), node.status()["view"]) == (None, "idle")
+    client.deploy(ONE_TASK)
+    key = client.start(secret=CANARY)
+    view = wait_until(lambda: find_view(node))
+    assert client.keys(variable=f"secret = {CANARY}") == [key]
+    assert client.request("GET", f"instances/{CANARY}").status_code == 400
+
+    client.take_jobs("idle")
+    (worker,) = wait_until(lambda: [it for it in client.ask("job-types")["items"] if it["workers"]])
+    assert (worker["type"], worker["workers"][0]["is_connected"]) == ("idle", True)
+
+    node.kill()
+    wait_until(lambda: not view.is_running() or view.status() == psutil.STATUS_ZOMBIE)
+    node.start()
+    assert not client.ask(f"instances/{key}")["is_partial"]
+    assert CANARY not in node.errors
+    assert "ERROR" not in node.errors
+
+
+def test_the_engine_serves_while_its_view_hangs_and_keeps_the_log_for_it(node, client):
+    client.deploy(ONE_TASK)
+    first = client.start()
+    wait_until(lambda: node.status()["view"] == "current" and not node.status()["unviewed_records"])
+    view = find_view(node)
+    view.suspend()
+    keys = [first, *truncate_log(node, client), *truncate_log(node, client)]
+    assert node.status()["unviewed_records"] == 4
+    view.kill()
+    instances = client.ask("instances", order="asc")["items"]
+    assert [(it["key"], it["is_partial"]) for it in instances] == [(key, False) for key in keys]
+
+
+def test_a_damaged_file_and_a_request_rebuild_it_from_snapshot_and_log(node, client):
+    client.deploy(ONE_TASK)
+    keys = [client.start(), *truncate_log(node, client)]
+    assert client.keys(order="asc") == keys
+    node.stop()
+    for file in (node.folder / "view").iterdir():
+        file.write_bytes(b"damage" * 1000)
+    node.start()
+    assert client.keys(order="asc") == keys
+
+    wait_until(lambda: not node.status()["unviewed_records"])
+    keys += truncate_log(node, client)
+    client.ask("overview")
+    assert client.request("POST", "rebuild").json()["view"]["state"] == "rebuilding"
+    instances = client.ask("instances", order="asc")["items"]
+    assert [it["key"] for it in instances] == keys
+    assert (instances[0]["is_partial"], instances[-1]["is_partial"]) == (True, False)
+
+
+def test_a_view_of_another_log_is_not_continued(node, client, tmp_path):
+    with NodeProcess(tmp_path / "other", "--view", "yes") as other, ViewClient(other.port) as other_client:
+        other_client.deploy(ONE_TASK)
+        other_client.start(origin="other")
+        assert other_client.keys()
+    shutil.copytree(other.folder / "view", node.folder / "view")
+    node.deploy()
+    node.create({"origin": "own"})
+    node.create({"origin": "own"})
+    assert (len(client.keys(variable="origin = own")), client.keys(variable="origin = other")) == (2, [])
+
+
+def test_the_view_gives_up_its_space_before_the_engine_lacks_any(tmp_path):
+    with mounted(tmp_path, 192) as disk:
+        options, wrapper = ("--view", "yes", "--disk-reserve", "16"), [*disk.enter, "env", "-C", ROOT]
+        with NodeProcess(disk.path / "data", *options, wrapper=wrapper) as node, ViewClient(node.port) as client:
+            client.deploy(ONE_TASK)
+            keys = [client.start()]
+            assert client.keys() == keys
+            disk.fill(free_megabytes=28)
+            keys.append(client.start())
+            wait_until(lambda: node.status()["view"] == "no_space")
+            (stall,) = client.request("GET", "stalls").json()["items"]
+            assert (stall["reason"], node.status()["reason"]) == ("lagging_view", "")
+            disk.free()
+            assert client.keys(order="asc") == keys
+
+
+def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
+    issuer = Issuer(tmp_path / "keys.json")
+    options = "--view", "yes", "--token-keys", str(issuer.path), "--audience", AUDIENCE
+    reader = issuer.token(aud=[f"{AUDIENCE}/view"], scope="workflows:read")
+    with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:
+        assert_refused(client.request("GET", "overview"), 401, "needs an access token")
+        assert_refused(client.request("GET", "overview", token=issuer.token(aud=["other/view"])), 401, "another engine")
+        wait_until(lambda: client.request("GET", "overview", token=reader).status_code == 200)
+        assert_refused(client.request("POST", "rebuild", token=reader), 403, "workflows:write")
+        assert_refused(client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the view")
+        assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
+
+
+def test_an_engine_without_a_view_says_so(tmp_path):
+    with NodeProcess(tmp_path / "data") as node, ViewClient(node.port) as client:
+        assert_refused(client.request("GET", "overview"), 501, "--view no")
+
+
+def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
+    model = process(start(), catch("paid", message("paid", "=id")), service_task("pack"), end())
+    with Cluster(tmp_path, "--view", "yes") as cluster, ViewClient(cluster.nodes[2].port, retries=True) as client:
+        cluster.deploy(model)
+        keys = {cluster.create({"id": str(number)}) for number in range(6)}
+        assert len({key >> 51 for key in keys}) > 1
+        for number in range(6):
+            cluster.publish("paid", str(number))
+        client.take_jobs("idle")
+        wait_until(lambda: keys <= set(map(int, client.keys(element="pack"))))
+        wait_until(lambda: "idle" in [it["type"] for it in client.ask("job-types")["items"]])
+        assert [bool(find_view(node)) for node in cluster.nodes.values()] == [True, False, False]
+
+        cluster.kill_machine(0)
+        keys.add(cluster.create({"id": "later"}))
+        assert_refused(client.request("GET", "overview"), 503, "node 0")
+        cluster.start(0)
+        wait_until(lambda: keys <= set(map(int, client.keys())))

@@ -1,0 +1,113 @@
+"""Repairs on a real node. One has succeeded when the view shows it."""
+
+import pytest
+from tests.bpmn.build import end, exclusive, process, service_task, start, when
+from tests.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.rest.client import assert_refused, result_of
+from tests.view.client import find_view
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with NodeProcess(tmp_path_factory.mktemp("node") / "data", "--view", "yes") as node:
+        yield node
+
+
+@pytest.fixture
+def name(request, client):
+    """The id of a process of the test's own, whose gateway needs the variable `total`."""
+    name = request.node.originalname
+    steps = exclusive("check"), when("=total > 0"), service_task("pay", name), service_task("pack")
+    client.deploy(process(start(), *steps, end(), process_id=name))
+    return name
+
+
+def begin(client, action, **selection):
+    client.ask("overview")
+    return result_of(client.request("POST", "repairs", json={"action": action, **selection}))["id"]
+
+
+def finish(client, repair):
+    """Return each instance's outcome."""
+    wait_until(lambda: client.ask(f"repairs/{repair}")["state"] != "running")
+    return [(it["state"], it["message"]) for it in client.ask(f"repairs/{repair}/instances", limit=1000)["items"]]
+
+
+def repair(client, key, **action):
+    (outcome,) = finish(client, begin(client, action, instances=[key]))
+    return outcome
+
+
+def places(client, key):
+    return [token["element_id"] for token in client.ask(f"instances/{key}")["tokens"]]
+
+
+def test_a_retry_fails_if_the_incident_comes_back_and_succeeds_with_the_variable(client, name):
+    key = client.start(name)
+    state, message = repair(client, key, type="retry")
+    assert (state, message[:27]) == ("failed", "The incident has come back:")
+    assert repair(client, key, type="retry", variables={"total": 5}) == ("succeeded", None)
+    assert places(client, key) == ["pay"]
+    assert repair(client, key, type="retry") == ("skipped", "It has no incident.")
+
+
+def test_all_jobs_of_a_stall_are_retried(client, name):
+    for _ in range(3):
+        client.start(name, total=1)
+    for job in client.take_jobs(name):
+        client.post(f"jobs/{job['jobKey']}/failure", retries=0)
+    client.start(name)
+    (stall,) = (it for it in client.ask("stalls")["items"] if (it["process_id"], it["element_id"]) == (name, "pay"))
+    body = {"action": {"type": "retry", "retries": 4}, "filter": {"stall": stall["id"]}}
+    assert result_of(client.request("POST", "repairs", json=body | {"dry_run": True}))["instance_count"] == 3
+    assert client.take_jobs(name) == []
+    assert finish(client, begin(client, **body)) == [("succeeded", None)] * 3
+    assert [job["retries"] for job in client.take_jobs(name)] == [4] * 3
+
+
+def test_an_instance_is_changed_moved_migrated_and_canceled(client, name):
+    key = client.start(name, total=1)
+    assert repair(client, key, type="set_variables", variables={"note": {"a": ["ü"]}}) == ("succeeded", None)
+    assert client.keys(variable="note.a[0] = ü") == [key]
+    assert repair(client, key, type="move", source="pay", target="nowhere")[0] == "failed"
+    assert repair(client, key, type="move", source="pay", target="pack") == ("succeeded", None)
+    (deployed,) = client.deploy(process(start(), service_task("wrap"), end(), process_id=name))
+    migration = {"type": "migrate", "definition_key": deployed["processDefinition"]["processDefinitionKey"]}
+    state, message = repair(client, key, **migration)
+    assert (state, "no counterpart" in message) == ("failed", True)
+    assert repair(client, key, **migration, elements={"pack": "wrap"}) == ("succeeded", None)
+    assert (places(client, key), client.ask(f"instances/{key}")["version"]) == (["wrap"], 2)
+    assert repair(client, key, type="cancel") == ("succeeded", None)
+    assert repair(client, key, type="cancel") == ("skipped", "It has ended.")
+
+
+def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name):
+    key = client.start(name, total=1)
+    # Instances that do not exist take as long as others, and need not be started.
+    endless = begin(client, {"type": "cancel"}, instances=[key, *range(2**52, 2**52 + 99_000)])
+    wait_until(lambda: client.ask(f"repairs/{endless}")["succeeded_count"])
+    find_view(node).kill()
+    skipped = client.ask(f"repairs/{endless}")["skipped_count"]
+    wait_until(lambda: client.ask(f"repairs/{endless}")["skipped_count"] > skipped)
+    stopped = result_of(client.request("POST", f"repairs/{endless}/stop"))
+    assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, 99_000)
+
+
+@pytest.mark.parametrize(
+    ("body", "status", "text"),
+    [
+        ({"action": {"type": "cancel"}}, 400, "either the keys"),
+        ({"action": {"type": "cancel"}, "instances": []}, 400, "instances"),
+        ({"action": {"type": "cancel"}, "filter": {"proces": "x"}}, 400, "proces"),
+        ({"action": {"type": "cancel"}, "filter": {"limit": 1}}, 400, "no limit"),
+        ({"action": {"type": "cancel"}, "filter": {"limit": 50}}, 400, "no limit"),
+        ({"action": {"type": "cancel"}, "filter": {"process": ""}}, 400, "every running instance"),
+        ({"action": {"type": "cancel"}, "filter": {"state": "completed"}}, 409, "No running instance"),
+        ({"action": {"type": "delete"}, "instances": [1]}, 400, "delete"),
+        ({"action": {"type": "set_variables", "variables": {}}, "instances": [1]}, 400, "variables"),
+    ],
+)
+def test_an_unclear_repair_is_refused(client, body, status, text):
+    client.ask("overview")
+    assert_refused(client.request("POST", "repairs", json=body), status, text)
