@@ -188,7 +188,7 @@ class ResizeView(ClusterActionView):
     "upgrade_cluster",
     "Upgrade a cluster to a later release",
     "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "
-    "not healthy on the new release in time. After that, only a release in the cluster's `downgrades` is a way back.",
+    "not healthy on the new release in time. After that, only a downgrade can undo it; see the preview's `reversible`.",
     schemas.Upgrade,
 )
 class UpgradeView(ClusterActionView):

@@ -119,7 +119,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         operation = _run_as_preview(change, arguments)
         steps = [StepKind(step.kind) for step in operation.steps.all()]
         is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
-        has_way_back = can_change_back(operation.cluster)
+        can_undo_release = can_change_back(operation.cluster)
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
@@ -138,11 +138,13 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     usual = read.paces_of(operation.organization_id)
     paces = [usual[step] for step in steps]
     is_archiving = operation.cluster.archive_days > 0
-    how_to_undo = describe_undo(kind, steps, operation.changes, is_archiving=is_archiving, has_way_back=has_way_back)
+    how_to_undo = describe_undo(
+        kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
+    )
     return Preview(
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),
-        is_reversible=is_reversible(kind, steps, operation.changes, has_way_back=has_way_back),
+        is_reversible=is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release),
         is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),

@@ -47,7 +47,7 @@ def validate_release_change(kind: OperationKind, version: str, *, without_backup
 
 
 def can_change_back(row: Cluster) -> bool:
-    """Return whether the catalogue has a way back from the upgrade or downgrade that the cluster has begun."""
+    """Return whether the catalogue has a path that undoes the upgrade or downgrade that the cluster has begun."""
     previous = row.previous_release
     if previous is None or not row.channel.releases.filter(pk=previous.pk, is_offered=True).exists():
         return False

@@ -99,10 +99,10 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     return validate
 
 
-def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, has_way_back: bool) -> bool:
-    """Return whether a change can be undone after it has completed. `has_way_back` says so for a change of release."""
+def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, can_undo_release: bool) -> bool:
+    """Return whether a change can be undone after it has completed. For a release, the catalogue decides."""
     if kind in RELEASE_CHANGES:
-        return has_way_back
+        return can_undo_release
     is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
@@ -118,11 +118,11 @@ def _shortens_archive(changes: Changes) -> bool:
 
 
 def describe_undo(
-    kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, is_archiving: bool, has_way_back: bool
+    kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, is_archiving: bool, can_undo_release: bool
 ) -> str:
     """Return the user-facing text that explains how a change can be undone, and until when."""
     if kind in RELEASE_CHANGES:
-        return _describe_release_undo(kind, steps, changes["release"][0], has_way_back=has_way_back)
+        return _describe_release_undo(kind, steps, changes["release"][0], can_undo_release=can_undo_release)
     if _shortens_archive(changes):
         return _SHORTER_ARCHIVE_UNDO_TEXT.format(
             "the times before the new retention are" if is_archiving else "the log archive is"
@@ -134,9 +134,11 @@ def describe_undo(
     return _describe_undo_by_kind(kind, steps)
 
 
-def _describe_release_undo(kind: OperationKind, steps: Sequence[StepKind], previous: str, *, has_way_back: bool) -> str:
+def _describe_release_undo(
+    kind: OperationKind, steps: Sequence[StepKind], previous: str, *, can_undo_release: bool
+) -> str:
     text = (_ROLLING_CANCEL_TEXT if StepKind.ROLLING_RESTART in steps else _RELEASE_CANCEL_TEXT).format(kind=kind)
-    if has_way_back:
+    if can_undo_release:
         opposite = OperationKind.DOWNGRADE if kind is OperationKind.UPGRADE else OperationKind.UPGRADE
         return f"{text} After that, you can {opposite} the cluster to {previous} with all its data."
     has_backup = kind is OperationKind.UPGRADE and StepKind.TAKE_BACKUP in steps

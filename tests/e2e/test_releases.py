@@ -88,7 +88,8 @@ def change_release(stack, cluster, ledger, change, release):
 @pytest.mark.parametrize("size", ["resilient", "small"])
 def test_a_cluster_goes_to_this_release_and_back_with_every_acknowledged_instance(stack, size):
     ledger = Ledger()
-    with running_cluster(stack, stack.customer(), plan_type=size, release=PREVIOUS_RELEASE, archive_days=7) as cluster:
+    request = {"plan_type": size, "release": PREVIOUS_RELEASE, "archive_days": 7}
+    with running_cluster(stack, stack.customer(), **request) as cluster:
         retried(cluster.client.deploy)
 
         change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)

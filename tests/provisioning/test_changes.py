@@ -404,11 +404,11 @@ def test_unsupported_upgrade_paths_are_rejected(
     assert message in error.message
 
 
-def test_downgrade_is_rejected(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+def test_an_upgrade_to_an_earlier_release_is_rejected(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
     reconcile_until_idle(healthy)
     error = expect_error(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=CURRENT_RELEASE)
-    assert "supports no upgrades" in error.message
+    assert "only supports upgrades from" in error.message
 
 
 def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:

@@ -139,7 +139,7 @@ def test_a_path_outside_the_catalogue_is_refused_with_its_reason(create, current
     assert release not in customer.get()[f"{change}s"]
 
 
-def test_a_retired_release_is_no_way_back(create):
+def test_a_cluster_cannot_go_back_to_a_retired_release(create):
     customer = create(release=PREVIOUS_RELEASE)
     Release.objects.filter(pk=PREVIOUS_RELEASE).update(is_offered=False)
     preview = customer.post("upgrade?dry_run=true", release=CURRENT_RELEASE)
