@@ -413,7 +413,7 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, clu
 # --- upgrades ---
 
 
-def test_instances_survive_an_upgrade_and_a_rollback(harness: Harness, cluster: DesiredCluster) -> None:
+def test_instances_survive_an_upgrade_a_rollback_and_a_downgrade(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     upgraded = replace(cluster, release=NEXT)
     assert roll_out(harness, upgraded).node(0).release == LATER_RELEASE
@@ -426,7 +426,11 @@ def test_instances_survive_an_upgrade_and_a_rollback(harness: Harness, cluster: 
     roll_out(harness, upgraded)
     assert not reconcile_fully(harness, upgraded).keeps_previous
     with client(harness, upgraded) as engine:
-        assert engine.complete_waiting() == {1, 2, 3}
+        engine.create(4)
+
+    assert reconcile_fully(harness, cluster).node(0).release == CURRENT_RELEASE
+    with client(harness, cluster) as engine:
+        assert engine.complete_waiting() == {1, 2, 3, 4}
 
 
 def test_a_release_that_never_starts_is_rolled_back(harness: Harness, cluster: DesiredCluster) -> None:
