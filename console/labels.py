@@ -99,6 +99,9 @@ LABELS: dict[str, Label] = {
     Permission.CLUSTERS_DELETE: Label("Delete clusters and their data"),
     Permission.CREDENTIALS_READ: Label("View credentials"),
     Permission.CREDENTIALS_WRITE: Label("Manage cluster credentials"),
+    Permission.WORKFLOWS_READ: Label("View workflows"),
+    Permission.VARIABLES_READ: Label("View variables"),
+    Permission.WORKFLOWS_WRITE: Label("Repair workflows"),
     Permission.AUDIT_READ: Label("View the audit trail"),
 }
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from common.errors import Conflict, InvalidRequest, Permanent, Temporary
+from common.errors import Conflict, ControlPlaneError, InvalidRequest, Permanent, Temporary
 
 
 class InvalidSpec(InvalidRequest):
@@ -134,6 +134,44 @@ class NoEndpointYet(Conflict):
     """The cluster's engine has not been placed yet, so it has no address."""
 
     code = "no_endpoint_yet"
+
+
+class SearchTooBroad(InvalidRequest):
+    """The view gave up on a search that took too long."""
+
+    code = "search_too_broad"
+    http_status = 422
+
+
+class ViewUnavailable(ControlPlaneError):
+    """A cluster's view cannot answer. Only its subclasses are raised."""
+
+    code = "view_unavailable"
+
+
+class NoView(ViewUnavailable, Conflict):
+    """The cluster's engine has no view."""
+
+    code = "no_view"
+
+
+class EngineNotRunning(ViewUnavailable, Conflict):
+    """The cluster is suspended, being deleted, or has not started yet."""
+
+    code = "engine_not_running"
+
+
+class ViewUnreachable(ViewUnavailable, Temporary):
+    """The view does not answer now. Nothing was changed."""
+
+    code = "view_unreachable"
+
+
+class OutcomeUnknown(ViewUnavailable):
+    """The view got a request for a change and did not confirm it, so a blind retry could repeat the change."""
+
+    code = "outcome_unknown"
+    http_status = 504
 
 
 class Fenced(Temporary):

@@ -72,6 +72,7 @@ def version_order(version: str) -> tuple[list[int], bool, list[str]]:
 
 
 FIRST_ARCHIVING_RELEASE = "1.2.0"
+FIRST_VIEW_RELEASE = "1.4.0"
 
 
 def can_archive(release: str) -> bool:

@@ -19,6 +19,9 @@ class Permission(StrEnum):
     CREDENTIALS_READ = "credentials:read"
     CREDENTIALS_WRITE = "credentials:write"
     API_CREDENTIALS_WRITE = "api_credentials:write"
+    WORKFLOWS_READ = "workflows:read"
+    WORKFLOWS_WRITE = "workflows:write"
+    VARIABLES_READ = "variables:read"
     AUDIT_READ = "audit:read"
     BILLING_READ = "billing:read"
     BILLING_WRITE = "billing:write"
@@ -40,9 +43,15 @@ _VIEWER = frozenset(
         Permission.MEMBERS_READ,
         Permission.CLUSTERS_READ,
         Permission.CREDENTIALS_READ,
+        Permission.WORKFLOWS_READ,
     }
 )
-_DEVELOPER = _VIEWER | {Permission.CLUSTERS_WRITE, Permission.CREDENTIALS_WRITE}
+_DEVELOPER = _VIEWER | {
+    Permission.CLUSTERS_WRITE,
+    Permission.CREDENTIALS_WRITE,
+    Permission.WORKFLOWS_WRITE,
+    Permission.VARIABLES_READ,
+}
 _BILLING = frozenset(
     {
         Permission.ORGANIZATION_READ,
@@ -81,9 +90,14 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CLUSTERS_DELETE: "Delete clusters and backups, undo a deletion, and restore a backup in place.",
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
+    Permission.WORKFLOWS_READ: "Read a cluster's processes, instances, incidents and repairs, without variables.",
+    Permission.VARIABLES_READ: "Read the variables of instances, and search by them.",
+    Permission.WORKFLOWS_WRITE: "Retry, cancel, move and migrate instances, set their variables, and rebuild the view.",
     Permission.AUDIT_READ: "Read the audit trail.",
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
+# The scopes that a cluster's view checks, under the same names.
+VIEW_SCOPES = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
 
 
 def permissions_of(role: Role) -> frozenset[Permission]:

@@ -23,18 +23,18 @@ from uuid import UUID
 from cryptography.fernet import Fernet, MultiFernet
 from django.conf import settings
 from django.db import connection, transaction
-from django.db.models import Exists, F, Q, QuerySet
+from django.db.models import Exists, F, Q, QuerySet, Subquery
 from django.db.models.functions import Greatest, Now
 from joserfc import jwt
 from joserfc.errors import JoseError
 from joserfc.jwk import RSAKey
 
-from common.errors import Temporary
+from common.errors import NotFound, Temporary
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken
 from tenants.models import Audience, Credential, CredentialSecret, SigningKey
-from tenants.roles import API_SCOPES, Permission
+from tenants.roles import API_SCOPES, VIEW_SCOPES, Permission
 from tenants.scoping import scope
 
 ALGORITHM = "RS256"
@@ -46,7 +46,10 @@ ACTIVATION_DELAY = timedelta(minutes=10)
 RETIREMENT_SLACK = timedelta(minutes=10)
 # "Last used" is only informational. Updating it once a minute avoids a write for every token of a busy client.
 LAST_USE_RESOLUTION = timedelta(minutes=1)
+# A token for a view serves one request. The rest is for an engine whose clock is ahead.
+VIEW_TOKEN_SECONDS = 60
 
+_NO_KEY = "No token can be issued yet: the installation is still creating its signing key."
 _ALPHABET = string.ascii_letters + string.digits
 _CLIENT_ID = re.compile(r"[A-Za-z0-9_-]{1,40}")
 _KEY_ID = re.compile(r"[0-9a-f]{32}")
@@ -301,7 +304,7 @@ def _record_use(secret: CredentialSecret, source_address: str) -> None:
 def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
     found = _signing_keys().annotate(now=Now()).values_list("kid", "now").first()
     if found is None:
-        raise Temporary("No token can be issued yet: the installation is still creating its signing key.")
+        raise Temporary(_NO_KEY)
     kid, now = found
     issued_at = int(now.timestamp())
     lifetime_seconds: int = settings.TOKEN_LIFETIME_SECONDS
@@ -325,8 +328,38 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret, granted
         claims["org"] = str(credential.organization_id)
     if granted:
         claims["scope"] = granted
-    token = jwt.encode({"alg": ALGORITHM, "kid": kid, "typ": "JWT"}, claims, _private_key(kid), algorithms=[ALGORITHM])
-    return IssuedToken(access_token=token, expires_in=lifetime_seconds, scope=granted)
+    return IssuedToken(access_token=_encode(kid, claims), expires_in=lifetime_seconds, scope=granted)
+
+
+def issue_view_token(actor: Actor, audience_id: UUID) -> str:
+    """Return a short-lived token that opens only a cluster's view, with the actor's share of its scopes. One query.
+
+    Raises:
+        NotFound: the audience belongs to another organization.
+        Temporary: the installation has no signing key yet.
+    """
+    audiences = Audience.objects.for_organization(actor.organization).filter(pk=audience_id)
+    keys = _signing_keys().annotate(now=Now(), version=Subquery(audiences.values("token_version")))
+    found = keys.values_list("kid", "now", "version").first()
+    if found is None:
+        raise Temporary(_NO_KEY)
+    kid, now, version = found
+    if version is None:
+        raise NotFound("There is no such cluster in this organization.")
+    issued_at = int(now.timestamp())
+    claims = {
+        "iss": settings.API_URL,
+        "sub": actor.principal_id,
+        "aud": [f"{Audience(pk=audience_id, token_version=version).value}/view"],
+        "iat": issued_at,
+        "exp": issued_at + VIEW_TOKEN_SECONDS,
+        "scope": " ".join(sorted(actor.permissions & VIEW_SCOPES)),
+    }
+    return _encode(kid, claims)
+
+
+def _encode(kid: str, claims: dict[str, Any]) -> str:
+    return jwt.encode({"alg": ALGORITHM, "kid": kid, "typ": "JWT"}, claims, _private_key(kid), algorithms=[ALGORITHM])
 
 
 # --- Verifying REST API tokens -------------------------------------------------------------------------------------

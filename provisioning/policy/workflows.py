@@ -1,0 +1,29 @@
+"""Whether a cluster's view may be asked now."""
+
+from __future__ import annotations
+
+from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
+from provisioning.situation import Deletion, Situation
+from provisioning.spec import FIRST_VIEW_RELEASE, Lifecycle, has_view
+
+
+def view_refusal(situation: Situation, *, has_endpoint: bool) -> ViewUnavailable | None:
+    """Return why the view cannot be asked, or None.
+
+    An unhealthy engine is still asked, because that is when people need its view. A region's maintenance and a pause
+    stop only the reconciler, so they do not matter either.
+    """
+    if situation.deletion is not Deletion.NONE:
+        return EngineNotRunning("This cluster is being deleted, so it does not show its workflows.")
+    if not situation.is_managed:
+        return NoView("This cluster is on a former engine, which has no view. Start it on the new engine first.")
+    if not has_view(situation.release):
+        return NoView(
+            f"Engine release {situation.release} has no view. Upgrade the cluster to {FIRST_VIEW_RELEASE} or later to "
+            "see and repair its workflows."
+        )
+    if situation.lifecycle is not Lifecycle.RUNNING:
+        return EngineNotRunning("This cluster is suspended. Resume it to see and repair its workflows.")
+    if not has_endpoint:
+        return EngineNotRunning("This cluster’s engine has not started yet. Try again when the cluster is healthy.")
+    return None
