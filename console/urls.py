@@ -16,6 +16,7 @@ from console.views import (
     operations,
     organization,
 )
+from console.workflows import urls as workflows
 
 app_name = "console"
 
@@ -58,6 +59,7 @@ urlpatterns = [
         )
         for name in changes.CHOICES
     ),
+    *workflows.urlpatterns,
     path(f"{_CLUSTER}/backups", backups.cluster_backups, name="cluster_backups"),
     path(f"{_CLUSTER}/backups/now", backups.cluster_back_up, name="cluster_back_up"),
     path(f"{_CLUSTER}/backups/schedule", backups.cluster_schedule, name="cluster_schedule"),

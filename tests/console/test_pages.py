@@ -96,6 +96,9 @@ def test_another_organizations_objects_return_404(
         "secret_id": uuid4(),
         "invitation_id": uuid4(),
         "token": "not-a-token",
+        "process_id": "order-fulfilment",
+        "key": 1,
+        "action": "retry",
     }
     visited = set()
     for pattern in urlpatterns:

@@ -1,0 +1,17 @@
+// The pages of the view: live parts keep what the reader is doing, and a wide picture starts where the work is.
+(() => {
+  const isInUse = (part) =>
+    part.querySelector("details[open]") !== null ||
+    [...part.querySelectorAll("input")].some((input) => input === document.activeElement || input.value !== input.defaultValue);
+
+  document.addEventListener("htmx:oobBeforeSwap", ({ detail }) => {
+    if (isInUse(detail.target)) detail.shouldSwap = false;
+  });
+
+  const frame = document.querySelector(".picture");
+  const mark = [".chosen", ".fault", ".pile"].map((selector) => frame?.querySelector(selector)).find(Boolean);
+  if (mark) {
+    const [outer, inner] = [frame, mark].map((element) => element.getBoundingClientRect());
+    frame.scrollTo(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
+  }
+})();

@@ -1,0 +1,89 @@
+"""Template tags and filters for the pages of the view."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from django import template
+from django.utils import timezone
+from django.utils.html import format_html
+from django.utils.safestring import SafeString
+
+from console.labels import format_duration
+from console.times import format_time
+from console.workflows import words
+from console.workflows.plots import plot_dots
+
+register = template.Library()
+register.filter(words.count_of)
+register.filter(words.instance_state)
+register.filter(words.missing_variable)
+register.filter(words.token_mark)
+register.filter(words.token_reason)
+register.simple_tag(plot_dots)
+
+
+@register.filter
+def number(count: int) -> str:
+    """Format a count as 1,204."""
+    return f"{count:,}"
+
+
+@register.filter
+def total(counts: Sequence[int]) -> str:
+    """Format the sum of counts."""
+    return number(sum(counts))
+
+
+@register.filter
+def milliseconds(count: int | None) -> str:
+    """Format a duration that is given in milliseconds."""
+    return "" if count is None else format_duration(count / 1000)
+
+
+@register.filter
+def lasted(start: datetime, end: datetime | None = None) -> str:
+    """Format the time from a start to an end, or to now."""
+    return format_duration(max(((end or timezone.now()) - start).total_seconds(), 0))
+
+
+@register.filter
+def time_left(due: datetime) -> str:
+    """Format how soon something is due."""
+    now = timezone.now()
+    return f"in {lasted(now, due)}" if due >= now else f"{lasted(due, now)} ago"
+
+
+@register.filter
+def repair_title(kind: str) -> str:
+    """Return the name of a kind of repair."""
+    return words.REPAIR_TITLES.get(kind, "Repair")
+
+
+@register.simple_tag
+def view_state(kind: str, state: str) -> SafeString:
+    """Render the mark and the word of a state. One that a later engine has added is shown as it is."""
+    return format_html('<span class="state {}">{}</span>', *words.STATES[kind].get(state, ("", state)))
+
+
+@register.simple_tag
+def state_choices(kind: str) -> list[tuple[str, str]]:
+    """Return the states of a kind with their words."""
+    return [(state, word) for state, (_, word) in words.STATES[kind].items()]
+
+
+@register.simple_tag(takes_context=True)
+def clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
+    """Render a time briefly in the reader's zone: the date only if it is not today. The tooltip has all of it."""
+    zone = context.get("reader_zone", UTC)
+    local, today = moment.astimezone(zone), timezone.now().astimezone(zone).date()
+    day = (
+        ""
+        if local.date() == today
+        else f"{local.day} {local:%b} " + ("" if local.year == today.year else f"{local.year} ")
+    )
+    text = day + local.strftime("%H:%M:%S" if seconds else "%H:%M")
+    title = format_time(moment.replace(microsecond=0), zone)
+    return format_html('<time datetime="{}" title="{}">{}</time>', moment.isoformat(), title, text)

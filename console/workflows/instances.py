@@ -1,0 +1,113 @@
+"""The pages of a process, of all instances, and of one instance."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+from django.http import HttpResponse
+from django.utils import timezone
+from django.views.decorators.http import require_GET
+
+from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.picture import draw_picture
+from console.workflows.timeline import draw_timeline
+from console.workflows.values import present_value
+
+_TIMELINE_LENGTH = "200"
+
+
+@require_GET
+@view_page("processes")
+def process(page: ViewPage, process_id: str) -> HttpResponse:
+    """Show one version's picture and its instances. A refresh leaves the list alone, so that no row moves."""
+    version = page.request.GET.get("version", "")
+    shown = page.ask("processes", process_id, version=version)
+    query = page.request.GET.copy()
+    query["process"], query["definition"] = process_id, shown["definition_key"]
+    form = InstanceFilterForm(query)
+    kept = {name: value for name, value in form.query.items() if name in ("started", "variable")}
+
+    def link(element_id: str) -> str:
+        return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
+
+    diagram = page.ask_part("definitions", shown["definition_key"], "diagram")
+    context = {
+        "process": shown,
+        "diagram": diagram,
+        "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),
+        "steps": [(element_id, element["name"]) for element_id, element in shown["elements"].items()],
+    }
+    return page.render("process", context | ({} if page.is_refresh else _list_instances(page, form)))
+
+
+@require_GET
+@view_page("instances")
+def instance_list(page: ViewPage) -> HttpResponse:
+    """List the instances of all processes."""
+    processes = sorted(page.ask("processes")["items"], key=lambda it: it["name"].casefold())
+    context = _list_instances(page, InstanceFilterForm(page.request.GET))
+    return page.render("instances", context | {"processes": processes})
+
+
+@require_GET
+@view_page("instances")
+def instance(page: ViewPage, key: int) -> HttpResponse:
+    """Show an instance. With `repair` in the address, also say what has become of that repair."""
+    query = page.request.GET
+    # The outcome is read first, so that the page never reports a success that it does not show yet.
+    repair = _read_outcome(page, query["repair"], key) if query.get("repair") else None
+    shown = page.ask("instances", key)
+    timeline, variables = shown["timeline"], shown["variables"]
+    if query.get("steps"):
+        timeline = page.ask("instances", key, "timeline", cursor=query["steps"], limit=_TIMELINE_LENGTH)
+    if query.get("variables") and variables:
+        variables = page.ask("instances", key, "variables", cursor=query["variables"])
+    listed = {element["element_id"] for element in timeline["items"]}
+
+    def link(element_id: str) -> str:
+        return f"#step-{quote(element_id)}" if element_id in listed else ""
+
+    diagram = page.ask_part("definitions", shown["definition_key"], "diagram")
+    context = {
+        "instance": shown,
+        "repair": repair,
+        "diagram": diagram,
+        "picture": draw_picture(diagram, shown["elements"], link, taken_flows=shown["taken_flows"]),
+        "problems": _list_problems(shown),
+        "timeline": timeline | draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now()),
+        "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},
+    }
+    return page.render("instance", context)
+
+
+def _list_instances(page: ViewPage, form: InstanceFilterForm) -> Json:
+    wanted, cursor = form.query, page.request.GET.get("cursor")
+    found: Json = {"problem": form.problem, "items": []}
+    if not form.problem:
+        found = page.ask_part("instances", **form.to_filter(timezone.now()), cursor=cursor)
+    actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
+    can_repair = wanted["state"] in RUNNING_STATES and found["items"]
+    repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
+    return {"filter": form, "wanted": wanted, "instances": found, "repair_urls": repairs}
+
+
+def _list_problems(shown: Json) -> list[Json]:
+    """Return each stall with the first token that it holds. An incident comes with its own message."""
+    stalls = {stall["id"]: stall for stall in shown["stalls"]}
+    problems: dict[tuple[str, str], Json] = {}
+    for token in shown["tokens"]:
+        if token["incidents"] or token["stall_id"] in stalls:
+            problem = {
+                "token": token,
+                "stall": stalls.get(token["stall_id"]),
+                "incident": next(iter(token["incidents"]), None),
+            }
+            problems.setdefault((token["element_id"], token["stall_id"]), problem)
+    return list(problems.values())
+
+
+def _read_outcome(page: ViewPage, repair_id: str, key: int) -> Json | None:
+    repair = page.ask_part("repairs", repair_id)
+    items = page.ask_part("repairs", repair_id, "instances", limit="1")["items"]
+    return next((repair | item for item in items if item["instance_key"] == str(key)), None)

@@ -1,0 +1,47 @@
+"""The lists of what instances wait for: jobs, timers, subscriptions and messages."""
+
+from __future__ import annotations
+
+from django.http import HttpResponse
+from django.views.decorators.http import require_GET
+
+from console.workflows.page import Json, ViewPage, view_page
+
+
+@require_GET
+@view_page("jobs")
+def jobs(page: ViewPage) -> HttpResponse:
+    """Show who works on each job type, and list the open jobs."""
+    types = page.ask("job-types")["items"]
+    return page.render("jobs", {"types": types, **_read(page, "jobs", "type", "state", "worker", "process")})
+
+
+@require_GET
+@view_page("events")
+def timers(page: ViewPage) -> HttpResponse:
+    """List the timers, the next one first."""
+    return page.render("timers", _read(page, "timers", "process"))
+
+
+@require_GET
+@view_page("events")
+def subscriptions(page: ViewPage) -> HttpResponse:
+    """List the messages, signals and conditions that instances wait for."""
+    return page.render("subscriptions", _read(page, "subscriptions", "kind", "name", "correlation_key", "process"))
+
+
+@require_GET
+@view_page("events")
+def messages(page: ViewPage) -> HttpResponse:
+    """List the published messages."""
+    return page.render("messages", _read(page, "messages", "state", "name", "correlation_key"))
+
+
+def _read(page: ViewPage, name: str, *filters: str) -> Json:
+    wanted = {it: page.request.GET.get(it, "") for it in filters}
+    processes = page.ask("processes")["items"] if "process" in filters else []
+    return {
+        "wanted": wanted,
+        "processes": sorted(processes, key=lambda it: it["name"].casefold()),
+        "found": page.ask_part(name, **wanted, cursor=page.request.GET.get("cursor")),
+    }

@@ -1,0 +1,62 @@
+"""The pages about a whole cluster: its overview's figures, what needs attention, and its processes."""
+
+from __future__ import annotations
+
+from django.http import HttpResponse
+from django.views.decorators.http import require_GET
+
+from common.errors import ControlPlaneError
+from console.workflows.page import Json, ViewPage, view_page
+
+# The overview has room for this many rows in its two tables, so that nothing below them moves.
+_ROWS = 7
+_MAX_STALLS = 4
+
+
+@require_GET
+@view_page("overview")
+def overview(page: ViewPage) -> HttpResponse:
+    """Render the view's parts of a cluster's overview. That page loads them later, and so never waits for an engine."""
+    try:
+        answer = page.ask("overview")
+    except ControlPlaneError as error:
+        return page.render("overview_refresh", {"problem": error.message})
+    stalls = _add_links(page, answer["stalls"]["items"][:_MAX_STALLS])
+    context = {
+        "overview": answer,
+        # The current minute is not over, so its count would fall to zero every minute.
+        "started": max(answer["by_minute"]["started"][-2:]),
+        "stalls": stalls,
+        "processes": answer["processes"]["items"][: _ROWS - max(len(stalls), 1)],
+    }
+    return page.render("overview_refresh", context)
+
+
+@require_GET
+@view_page("attention")
+def attention(page: ViewPage) -> HttpResponse:
+    """List the stalls with their advice, and the open incidents."""
+    stalls = page.ask("stalls")
+    _add_links(page, stalls["items"])
+    filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "cursor")}
+    return page.render("attention", {"stalls": stalls, "incidents": page.ask_part("incidents", **filters)})
+
+
+@require_GET
+@view_page("processes")
+def process_list(page: ViewPage) -> HttpResponse:
+    """List the deployed processes."""
+    return page.render("processes", {"processes": page.ask("processes")["items"]})
+
+
+def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
+    """Give each stall the address of what it holds, and an incident that of its retry."""
+    for stall in stalls:
+        if stall["process_id"]:
+            held = {"process": stall["process_id"], "stall": stall["id"]}
+            stall["url"] = page.url("instances", **held)
+            if stall["reason"] == "incident":
+                stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
+        elif stall["reason"] == "unmatched_message":
+            stall["url"] = page.url("messages", name=stall["subject"], state="unmatched")
+    return stalls

@@ -1,0 +1,120 @@
+"""What all pages of the view share: asking it, saying how old its answer is, and explaining why there is none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from functools import wraps
+from http import HTTPStatus
+from typing import Any, TypeAlias
+from urllib.parse import quote
+from uuid import UUID
+
+from django.contrib.auth.views import redirect_to_login
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
+from django.urls import reverse
+from django.utils.safestring import SafeString
+
+from common.errors import ControlPlaneError
+from console.views.common import no_store, organization_page
+from provisioning import selectors, workflows
+from provisioning.selectors import ClusterDetail
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+Json: TypeAlias = dict[str, Any]
+_View: TypeAlias = Callable[..., HttpResponse]
+
+
+@dataclass
+class ViewPage:
+    """One request for a page. `freshness` is what the view has said of itself in its first answer."""
+
+    request: HttpRequest
+    actor: Actor
+    cluster: ClusterDetail
+    tab: str
+    freshness: Json | None = None
+
+    @property
+    def is_refresh(self) -> bool:
+        """Whether an open page asks for its live parts."""
+        return "HX-Request" in self.request.headers
+
+    def ask(self, *path: object, **parameters: Any) -> Json:
+        """Return the view's answer, with its times parsed. Empty parameters are left out."""
+        target = "/".join(quote(str(part), safe="") for part in path)
+        given = {name: value for name, value in parameters.items() if value}
+        answer: Json = _parse_times(workflows.ask(self.actor, self.cluster, target, given))
+        self.freshness = self.freshness or answer["view"]
+        return answer
+
+    def ask_part(self, *path: object, **parameters: Any) -> Json:
+        """Ask for a part that the page can do without. A refusal becomes the answer's `problem`."""
+        try:
+            return self.ask(*path, **parameters)
+        except ControlPlaneError as error:
+            if self.freshness is None and error.http_status not in _BAD_QUESTION:
+                raise
+            return {"problem": error.message, "items": []}
+
+    def url(self, name: str, *arguments: object, **query: Any) -> str:
+        """Return the address of one of this cluster's view pages."""
+        given = {key: value for key, value in query.items() if value}
+        return reverse(f"console:view_{name}", args=[self.cluster.row.pk, *arguments], query=given)
+
+    def render(self, template: str, context: Mapping[str, Any], status: int = HTTPStatus.OK) -> HttpResponse:
+        """Render a page, or for a refresh only its main area."""
+        shared = {
+            "cluster": self.cluster,
+            "cluster_id": self.cluster.row.pk,
+            "tab": self.tab,
+            "freshness": self.freshness,
+            "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
+            "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
+            "may_repair": Permission.WORKFLOWS_WRITE in self.actor.permissions,
+            "may_read_variables": Permission.VARIABLES_READ in self.actor.permissions,
+        }
+        return render(self.request, f"console/workflows/{template}.html", {**shared, **context}, status=status)
+
+
+_BAD_QUESTION = (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
+
+
+def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_View], _View]:
+    """Decorate a view that takes a `ViewPage`. It shows the view's errors itself, so that none of them is logged."""
+
+    def decorate(view: _View) -> _View:
+        @organization_page
+        def signed_in(request: HttpRequest, actor: Actor, cluster_id: UUID, **arguments: Any) -> HttpResponse:
+            page = ViewPage(request, actor, selectors.cluster(actor, cluster_id), tab)
+            actor.require(permission)
+            try:
+                return view(page, **arguments)
+            except ControlPlaneError as error:
+                # An open page keeps what it shows, and says that it is no longer updated.
+                status = HTTPStatus.OK if page.is_refresh else error.http_status
+                return page.render("problem", {"problem": error.message, "status": error.http_status}, status)
+
+        @no_store
+        @wraps(view)
+        def wrapper(request: HttpRequest, cluster_id: UUID, **arguments: Any) -> HttpResponse:
+            if not request.user.is_authenticated:
+                # Signing in keeps the next address in the session, and this one may name an instance or a variable.
+                return redirect_to_login(reverse("console:cluster", args=[cluster_id]))
+            return signed_in(request, cluster_id=cluster_id, **arguments)
+
+        return wrapper
+
+    return decorate
+
+
+def _parse_times(value: Any, name: str = "") -> Any:
+    if isinstance(value, dict):
+        return {key: _parse_times(member, key) for key, member in value.items()}
+    if isinstance(value, list):
+        return [_parse_times(item) for item in value]
+    is_time = isinstance(value, str) and (name.endswith("_at") or name == "as_of")
+    return datetime.fromisoformat(value) if is_time else value

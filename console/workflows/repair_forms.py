@@ -1,0 +1,148 @@
+"""One form for each kind of repair."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, ClassVar
+
+from django import forms
+
+from console.workflows.page import Json
+from console.workflows.values import InexactNumber, parse_value
+
+_CODE = {"class": "mono", "autocomplete": "off", "spellcheck": "false"}
+_VALUE_HINT = 'JSON, such as 42, true, "Bonn" or {"city": "Bonn"}.'
+
+
+@dataclass(frozen=True, slots=True)
+class RepairChoices:
+    """What a form offers, as pairs of value and label."""
+
+    sources: list[tuple[str, str]] = field(default_factory=list)
+    targets: list[tuple[str, str]] = field(default_factory=list)
+    versions: list[tuple[str, str]] = field(default_factory=list)
+
+
+class RepairForm(forms.Form):
+    """A repair's settings. In `title`, {} stands for the instances."""
+
+    title: ClassVar[str]
+    effect: ClassVar[str]
+    needs_process: ClassVar[bool] = False
+
+    # The repair takes the instances that had started when the page counted them.
+    counted_at = forms.DateTimeField(widget=forms.HiddenInput, required=False)
+
+    def offer(self, choices: RepairChoices) -> None:
+        """Fill the form's lists."""
+        lists = {"source": choices.sources, "target": choices.targets, "definition_key": choices.versions}
+        for name, options in lists.items():
+            if isinstance(choice := self.fields.get(name), forms.ChoiceField):
+                choice.choices = options if len(options) == 1 else [("", "Choose one"), *options]
+
+    def to_members(self) -> Json:
+        """Return the members of the view's action."""
+        return {name: value for name, value in self.cleaned_data.items() if value and name != "counted_at"}
+
+
+class _VariableForm(RepairForm):
+    def clean(self) -> dict[str, Any]:
+        values = self.cleaned_data
+        name, text = values.pop("name", ""), values.pop("value", "")
+        if self.errors or not (name or text):
+            return values
+        if not name:
+            self.add_error("name", "Enter the variable’s name.")
+            return values
+        try:
+            values["variables"] = {name: parse_value(text)}
+        except InexactNumber:
+            self.add_error("value", "A number has more digits than the console can pass on. Round it to 15 digits.")
+        except ValueError:
+            self.add_error("value", "Enter the value as JSON. Text needs double quotes around it.")
+        return values
+
+
+class RetryForm(_VariableForm):
+    """Resolves incidents."""
+
+    title = "Retry {}"
+    effect = "The step of each incident runs again. If the cause is a variable, set it here first."
+
+    element = forms.CharField(widget=forms.HiddenInput, required=False)
+    name = forms.CharField(label="Variable", required=False, widget=forms.TextInput(_CODE))
+    value = forms.CharField(required=False, help_text=_VALUE_HINT, widget=forms.Textarea({**_CODE, "rows": 2}))
+    retries = forms.IntegerField(
+        label="Attempts",
+        required=False,
+        min_value=1,
+        max_value=1_000_000,
+        help_text="For a failed job. The default is 1.",
+    )
+
+
+class SetVariableForm(_VariableForm):
+    """Adds or changes a variable."""
+
+    title = "Set a variable of {}"
+    effect = "The value replaces an earlier one of this name. Incidents stay open until you retry them."
+
+    scope_key = forms.CharField(widget=forms.HiddenInput, required=False)
+    name = forms.CharField(label="Variable", widget=forms.TextInput(_CODE))
+    value = forms.CharField(help_text=_VALUE_HINT, widget=forms.Textarea({**_CODE, "rows": 8}))
+
+
+class CancelForm(RepairForm):
+    """Cancels instances."""
+
+    title = "Cancel {}"
+    effect = "All open steps, jobs and called instances end at once. Nothing is compensated, and you cannot undo this."
+
+
+class MoveForm(RepairForm):
+    """Moves tokens."""
+
+    title = "Move {}"
+    effect = "The first step is interrupted, and its tokens continue at the second. The steps between them do not run."
+    needs_process = True
+
+    source = forms.ChoiceField(label="From the step")
+    target = forms.ChoiceField(label="To the step")
+
+
+class MigrateForm(RepairForm):
+    """Migrates instances to another version."""
+
+    title = "Migrate {}"
+    effect = "Tokens and variables stay where they are, and continue in the other version of the process."
+    needs_process = True
+
+    definition_key = forms.ChoiceField(label="To the version")
+    elements = forms.CharField(
+        label="Steps with a new ID",
+        required=False,
+        help_text="One on each line, as old-id = new-id.",
+        widget=forms.Textarea({**_CODE, "rows": 3}),
+    )
+
+    @property
+    def has_versions(self) -> bool:
+        """Whether there is a version to migrate to."""
+        return any(key for key, _ in self["definition_key"].field.widget.choices)
+
+    def clean_elements(self) -> dict[str, str]:
+        """Return the new id for each old one."""
+        lines = [line for line in self.cleaned_data["elements"].splitlines() if line.strip()]
+        pairs = [[part.strip() for part in line.split("=")] for line in lines]
+        if not all(len(pair) == 2 and all(pair) for pair in pairs):
+            raise forms.ValidationError("Write each line as old-id = new-id.")
+        return {pair[0]: pair[1] for pair in pairs}
+
+
+FORMS: dict[str, type[RepairForm]] = {
+    "retry": RetryForm,
+    "set_variables": SetVariableForm,
+    "cancel": CancelForm,
+    "move": MoveForm,
+    "migrate": MigrateForm,
+}

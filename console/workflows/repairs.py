@@ -1,0 +1,140 @@
+"""Confirms and starts a repair of one instance or of a filter, and shows its progress."""
+
+from __future__ import annotations
+
+from collections import Counter
+from datetime import datetime
+
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.utils import timezone
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
+
+from common.errors import ControlPlaneError, InvalidRequest, NotFound
+from console.views.common import status_of
+from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.repair_forms import FORMS, RepairChoices
+from console.workflows.words import STATES, count_of
+from provisioning import workflows
+from tenants.roles import Permission
+
+
+@require_GET
+@view_page("attention")
+def repair_list(page: ViewPage) -> HttpResponse:
+    """List the repairs, the newest first."""
+    return page.render("repairs", {"found": page.ask("repairs", cursor=page.request.GET.get("cursor"))})
+
+
+@require_GET
+@view_page("attention")
+def repair(page: ViewPage, key: int) -> HttpResponse:
+    """Show a repair's progress, and its instances with one outcome: the failed ones unless another is asked for."""
+    shown, query = page.ask("repairs", key), page.request.GET
+    counts = {state: shown[f"{state}_count"] for state in STATES["outcome"]}
+    state = query.get("state") or "failed"
+    context = {
+        "repair": shown,
+        "outcomes": [(name, STATES["outcome"][name][1], count) for name, count in counts.items()],
+        "total": sum(counts.values()),
+        "finished": sum(counts.values()) - counts["pending"],
+        "state": state,
+        "found": page.ask("repairs", key, "instances", state=state, cursor=query.get("cursor")),
+    }
+    return page.render("repair", context)
+
+
+@require_POST
+@view_page("attention", Permission.WORKFLOWS_WRITE)
+def repair_stop(page: ViewPage, key: int) -> HttpResponse:
+    """Stop a repair."""
+    workflows.stop_repair(actor=page.actor, cluster=page.cluster, repair_id=key)
+    return redirect(page.url("repair", key))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("instances", Permission.WORKFLOWS_WRITE)
+def repair_new(page: ViewPage, action: str) -> HttpResponse:
+    """Confirm a repair. The address has the key of the `instance`, or else a filter."""
+    if action not in FORMS:
+        raise NotFound("There is no such kind of repair.")
+    query, wanted = page.request.GET, InstanceFilterForm(page.request.GET)
+    instance = page.ask("instances", query["instance"]) if "instance" in query else None
+    if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
+        raise InvalidRequest(wanted.problem or "Only open instances can be repaired. Choose another filter.")
+    now = timezone.now()
+    initial = {name: query.get(name, "") for name in ("element", "name", "scope_key")}
+    initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
+    form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
+    if form.needs_process:
+        form.offer(_list_choices(page, instance, wanted.query))
+    is_valid = form.is_valid()
+    counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
+    selection = {"instances": [instance["key"]]} if instance else {"filter": _pin(wanted, action, counted_at)}
+    if is_valid:
+        body = {"action": {"type": action, **form.to_members()}, **selection}
+        try:
+            started = workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["id"]
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            return redirect(
+                page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
+            )
+    count = int(instance["state"] == "active") if instance else _count(page, selection)
+    context = {
+        "form": form,
+        "action": action,
+        "instance": instance,
+        "count": count,
+        "title": form.title.format("this instance" if instance else count_of(count, "instance")),
+        "conditions": wanted.describe(),
+        "back_url": page.url("instance", instance["key"]) if instance else page.url("instances", **wanted.query),
+    }
+    return page.render("repair_new", context, status_of(form))
+
+
+def _pin(wanted: InstanceFilterForm, action: str, counted_at: datetime) -> Json:
+    """Return the view's filter, without the instances that have started since the user saw their number."""
+    pinned = {"started_before": counted_at.isoformat(), **wanted.to_filter(counted_at)}
+    return pinned | ({"state": "incident"} if action == "retry" else {})
+
+
+def _count(page: ViewPage, selection: Json) -> int:
+    # The count does not depend on the action, whose form is not filled in yet.
+    body = {"action": {"type": "retry"}, "dry_run": True, **selection}
+    return int(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["instance_count"])
+
+
+def _read_value(page: ViewPage, instance: Json | None) -> str:
+    """Return the present value of the variable that the address names, so that no address holds a value."""
+    query = page.request.GET
+    if not (instance and instance["variables"] and query.get("scope_key")):
+        return ""
+    found = page.ask("instances", instance["key"], "variables", cursor=query.get("variables"))["items"]
+    named = (it for it in found if (it["name"], it["scope_key"]) == (query.get("name"), query["scope_key"]))
+    return next((it["value"] for it in named if not it["is_cut_off"]), "")
+
+
+def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> RepairChoices:
+    process_id = instance["process_id"] if instance else wanted.get("process")
+    if not process_id:
+        raise InvalidRequest("This repair works within one process. Filter the instances by their process first.")
+    current = instance["definition_key"] if instance else wanted.get("definition")
+    process = page.ask("processes", process_id)
+    versions = {it["definition_key"]: it["version"] for it in process["versions"]}
+    if current in versions and current != process["definition_key"]:
+        process = page.ask("processes", process_id, version=str(versions[current]))
+    names = Counter(element["name"] for element in process["elements"].values())
+    steps = [
+        (element_id, it["name"] if names[it["name"]] == 1 else f"{it['name']} ({element_id})")
+        for element_id, it in process["elements"].items()
+        if it["kind"] not in ("startEvent", "boundaryEvent")
+    ]
+    reached = instance["elements"] if instance else None
+    return RepairChoices(
+        sources=[step for step in steps if reached is None or reached.get(step[0], {}).get("open_count")],
+        targets=steps,
+        versions=[(key, f"Version {version}") for key, version in versions.items() if key != current],
+    )

@@ -1,0 +1,26 @@
+"""The addresses of the view's pages. All lie below one prefix, because the logs leave out what follows it."""
+
+from __future__ import annotations
+
+from django.urls import path
+
+from console.workflows import instances, lists, overview, repairs
+
+_VIEW = "clusters/<uuid:cluster_id>/view"
+
+urlpatterns = [
+    path(f"{_VIEW}/overview", overview.overview, name="view_overview"),
+    path(f"{_VIEW}/attention", overview.attention, name="view_attention"),
+    path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
+    path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
+    path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),
+    path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),
+    path(f"{_VIEW}/jobs", lists.jobs, name="view_jobs"),
+    path(f"{_VIEW}/timers", lists.timers, name="view_timers"),
+    path(f"{_VIEW}/subscriptions", lists.subscriptions, name="view_subscriptions"),
+    path(f"{_VIEW}/messages", lists.messages, name="view_messages"),
+    path(f"{_VIEW}/repairs", repairs.repair_list, name="view_repairs"),
+    path(f"{_VIEW}/repairs/<int:key>", repairs.repair, name="view_repair"),
+    path(f"{_VIEW}/repairs/<int:key>/stop", repairs.repair_stop, name="view_repair_stop"),
+    path(f"{_VIEW}/repairs/new/<slug:action>", repairs.repair_new, name="view_repair_new"),
+]

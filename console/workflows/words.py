@@ -1,0 +1,96 @@
+"""The display text for what the view reports."""
+
+from __future__ import annotations
+
+import re
+
+from console.workflows.page import Json
+
+# A mark of content.css and a word, by the kind of thing and its state in the view.
+STATES = {
+    "instance": {
+        "active": ("runs", "Running"),
+        "incident": ("stops", "Incident"),
+        "stuck": ("waits", "Stuck"),
+        "completed": ("done", "Completed"),
+        "canceled": ("", "Cancelled"),
+        "unknown": ("", "Ended"),
+    },
+    "job": {
+        "ready": ("moves", "Ready"),
+        "activated": ("runs", "With a worker"),
+        "retrying": ("waits", "Waits for a retry"),
+        "blocked": ("stops", "Incident"),
+    },
+    "message": {
+        "buffered": ("moves", "Waiting"),
+        "received": ("done", "Received"),
+        "late": ("", "Too late"),
+        "unmatched": ("waits", "Not received"),
+    },
+    "repair": {"running": ("moves", "In progress"), "done": ("done", "Done"), "stopped": ("", "Stopped")},
+    "outcome": {
+        "failed": ("stops", "Failed"),
+        "skipped": ("", "Skipped"),
+        "succeeded": ("done", "Succeeded"),
+        "pending": ("moves", "Pending"),
+    },
+}
+REPAIR_TITLES = {
+    "retry": "Retry",
+    "cancel": "Cancellation",
+    "set_variables": "Change of variables",
+    "move": "Move",
+    "migrate": "Migration",
+}
+_MISSING_VARIABLE = re.compile(r"there is no variable '([^']+)'")
+_WAITS_BY_ROLE = {
+    "user_task": "Waits for a person",
+    "join": "Waits for the other branches",
+    "timer": "Waits for a timer",
+}
+
+
+def count_of(count: int, noun: str) -> str:
+    """Return "1 job" or "1,200 jobs"."""
+    return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('s') else 's'}"
+
+
+def instance_state(instance: Json) -> str:
+    """Return an instance's state, which tells running ones apart by what holds them."""
+    if instance["incident_count"]:
+        return "incident"
+    return "stuck" if any(token["stall_id"] for token in instance["tokens"]) else str(instance["state"])
+
+
+def token_mark(token: Json) -> str:
+    """Return the mark for a token."""
+    if token["incidents"] or token["stall_id"]:
+        return "stops" if token["incidents"] else "waits"
+    return "runs" if any(wait["state"] == "activated" for wait in token["waits"]) else "moves"
+
+
+def token_reason(token: Json) -> str:
+    """Say what a token waits for."""
+    if token["incidents"]:
+        return str(token["incidents"][0]["message"])
+    if token["called_instance_key"]:
+        return "Waits for the called process"
+    if token["role"] in _WAITS_BY_ROLE or not token["waits"]:
+        return _WAITS_BY_ROLE.get(token["role"], "")
+    wait = token["waits"][0]
+    if wait["state"] == "activated":
+        return f"Worker “{token['worker']}” has the job" if token["worker"] else "A worker has the job"
+    if wait["state"] == "retrying":
+        return f"Waits for a retry: {token['failure']}" if token["failure"] else "Waits for a retry"
+    return {
+        "job": f"Waits for a worker for “{wait['name']}”",
+        "message": f"Waits for the message “{wait['name']}” with the key “{wait['correlation_key']}”",
+        "signal": f"Waits for the signal “{wait['name']}”",
+    }.get(wait["kind"], f"Waits for a {wait['kind']}")
+
+
+def missing_variable(incident: Json) -> str:
+    """Return the name of the variable whose absence has caused an incident, or ""."""
+    found = _MISSING_VARIABLE.search(incident["message"]) if incident["reason"] != "no_retries" else None
+    return found[1] if found else ""
