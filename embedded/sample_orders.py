@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 MODELS = CHECKOUT / "examples" / "order_fulfilment"
 PROVIDER_ERROR = "The payment provider answers 503"
+CARRIER_ERROR = "The carrier has sent no tracking number"
 
 
 class SampleShop:
@@ -47,6 +48,8 @@ class SampleShop:
         for number in range(10_460, 10_468):
             self.publish("order-shipped", str(number), {})
         self.work("issue-invoice", "billing-1", 6)
+        self.work("issue-invoice", "billing-1", 2, failure=CARRIER_ERROR)
+        self.work("notify-customer", "mail-1", 7)
 
     def deploy(self, *models: bytes) -> None:
         """Deploy BPMN files."""

@@ -22,6 +22,7 @@ from playwright.sync_api import expect, sync_playwright
 
 from embedded.errors import SetupError
 from embedded.machine import prepare_machine, running
+from embedded.sample_orders import CARRIER_ERROR, PROVIDER_ERROR, SampleShop
 from embedded.scratch import free_ports, temporary_home
 from embedded.setup import CHECKOUT
 
@@ -148,6 +149,11 @@ class BrowserUser:
         self._press("Create credential")
         return self.page.locator("#env-file").inner_text()
 
+    def connect_shop(self) -> SampleShop:
+        """Create a credential from the cluster page, and connect the sample shop with it."""
+        exports = re.findall(r"^export (\w+)='(.*)'$", self.create_credential("shop"), re.MULTILINE)
+        return SampleShop(dict(exports))
+
     def overflow(self, size: tuple[int, int]) -> int:
         """Resize the viewport and return the page's horizontal overflow in pixels."""
         self.page.set_viewport_size({"width": size[0], "height": size[1]})
@@ -193,7 +199,17 @@ def take_screenshots(public_url: str, folder: Path) -> None:
         writer.capture(ada.page, "new-cluster", DESKTOP)
         ada.create_cluster()
         ada.wait_for_phase("healthy")
+        overview = ada.page.url
+        ada.connect_shop().fill()
+        ada.page.goto(overview)
+        expect(ada.page.locator("#view-main")).to_contain_text(PROVIDER_ERROR)
         writer.capture(ada.page, "cluster", DESKTOP)
+        ada.page.get_by_role("link", name="Order fulfilment").click()
+        writer.capture(ada.page, "process", DESKTOP)
+        ada.page.locator("tr", has_text=CARRIER_ERROR).get_by_role("link").first.click()
+        writer.capture(ada.page, "instance", (DESKTOP[0], 1000))
+        ada.page.goto(overview)
+        expect(ada.page.locator("#view-main")).to_contain_text(PROVIDER_ERROR)
         ada.page.emulate_media(color_scheme="dark")
         writer.capture(ada.page, "cluster-dark-phone", PHONE)
     if ada.errors:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -27,6 +28,16 @@ from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
 
 _MAX_MATCHES = 12
+_VIEW_PAGES = (
+    ("Processes", "view_processes"),
+    ("Instances", "view_instances"),
+    ("Attention: stalls and incidents", "view_attention"),
+    ("Jobs and workers", "view_jobs"),
+    ("Messages", "view_messages"),
+    ("Timers", "view_timers"),
+    ("Repairs", "view_repairs"),
+)
+_INSTANCE_KEY = re.compile("[0-9]{16,18}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +72,14 @@ def find(request: HttpRequest, actor: Actor) -> HttpResponse:
     return render(request, "console/find.html", context)
 
 
+@require_GET
+@organization_page
+def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """The same below a cluster's view, whose addresses are kept private: the query may be an instance's key."""
+    selectors.archive_source(actor, cluster_id)
+    return find(request)
+
+
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:
     """Yield everything that the actor may open, the likeliest first."""
     clusters = list(_all_clusters(actor))
@@ -68,6 +87,9 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
         yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
     for detail in current:
+        if _INSTANCE_KEY.fullmatch(query):
+            url = reverse("console:view_instance", args=[detail.row.pk, query])
+            yield FinderEntry(f"Instance {query}", detail.row.name, url)
         yield from _cluster_pages(actor, detail)
     organization = tenancy.organization(actor).name
     for link in organization_links(actor):
@@ -97,6 +119,7 @@ def _all_clusters(actor: Actor) -> Iterator[ClusterDetail]:
 
 def _cluster_pages(actor: Actor, detail: ClusterDetail) -> Iterator[FinderEntry]:
     pages = (
+        *((title, page, Permission.WORKFLOWS_READ in actor.permissions) for title, page in _VIEW_PAGES),
         ("Connect", "cluster_connect", True),
         ("Credentials", "credentials", Permission.CREDENTIALS_READ in actor.permissions),
         ("Backups", "cluster_backups", True),

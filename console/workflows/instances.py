@@ -8,8 +8,9 @@ from django.http import HttpResponse
 from django.utils import timezone
 from django.views.decorators.http import require_GET
 
+from common.errors import NotFound
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
-from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.picture import draw_picture
 from console.workflows.timeline import draw_timeline
 from console.workflows.values import present_value
@@ -56,7 +57,7 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     """Show an instance. With `repair` in the address, also say what has become of that repair."""
     query = page.request.GET
     # The outcome is read first, so that the page never reports a success that it does not show yet.
-    repair = _read_outcome(page, query["repair"], key) if query.get("repair") else None
+    repair = _read_outcome(page, read_key(query["repair"]), key) if query.get("repair") else None
     shown = page.ask("instances", key)
     timeline, variables = shown["timeline"], shown["variables"]
     if query.get("steps"):
@@ -107,7 +108,10 @@ def _list_problems(shown: Json) -> list[Json]:
     return list(problems.values())
 
 
-def _read_outcome(page: ViewPage, repair_id: str, key: int) -> Json | None:
-    repair = page.ask_part("repairs", repair_id)
-    items = page.ask_part("repairs", repair_id, "instances", limit="1")["items"]
+def _read_outcome(page: ViewPage, repair_id: int, key: int) -> Json | None:
+    try:
+        repair = page.ask("repairs", repair_id)
+    except NotFound:
+        return None  # A saved link outlasts its repair.
+    items = page.ask("repairs", repair_id, "instances", limit="1")["items"]
     return next((repair | item for item in items if item["instance_key"] == str(key)), None)

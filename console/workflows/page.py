@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -17,7 +18,7 @@ from django.shortcuts import render
 from django.urls import reverse
 from django.utils.safestring import SafeString
 
-from common.errors import ControlPlaneError
+from common.errors import ControlPlaneError, InvalidRequest
 from console.views.common import no_store, organization_page
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
@@ -109,6 +110,13 @@ def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> C
         return wrapper
 
     return decorate
+
+
+def read_key(text: str) -> int:
+    """Return a key from a query string. Raises `InvalidRequest`."""
+    if not re.fullmatch("[0-9]{1,18}", text):
+        raise InvalidRequest("The address has a key that is not a number. Check the link that led you here.")
+    return int(text)
 
 
 def _parse_times(value: Any, name: str = "") -> Any:

@@ -13,7 +13,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import status_of
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
-from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.repair_forms import FORMS, RepairChoices
 from console.workflows.words import STATES, count_of
 from provisioning import workflows
@@ -60,12 +60,15 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     if action not in FORMS:
         raise NotFound("There is no such kind of repair.")
     query, wanted = page.request.GET, InstanceFilterForm(page.request.GET)
-    instance = page.ask("instances", query["instance"]) if "instance" in query else None
+    instance = page.ask("instances", read_key(query["instance"])) if "instance" in query else None
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
         raise InvalidRequest(wanted.problem or "Only open instances can be repaired. Choose another filter.")
     now = timezone.now()
     initial = {name: query.get(name, "") for name in ("element", "name", "scope_key")}
     initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
+    if not (instance or "stall" in wanted.query):
+        # A filter's element may be a subprocess, whose incidents are at the elements inside it.
+        initial["element"] = ""
     form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
     if form.needs_process:
         form.offer(_list_choices(page, instance, wanted.query))

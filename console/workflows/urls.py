@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from django.urls import path
 
+from console.views import finder
 from console.workflows import instances, lists, overview, repairs
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
 urlpatterns = [
+    path(f"{_VIEW}/find", finder.find_in_cluster, name="view_find"),
     path(f"{_VIEW}/overview", overview.overview, name="view_overview"),
     path(f"{_VIEW}/attention", overview.attention, name="view_attention"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),

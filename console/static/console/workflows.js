@@ -1,6 +1,8 @@
 // The pages of the view: live parts keep what the reader is doing, and a wide picture starts where the work is.
 (() => {
+  // A button that is replaced between press and release gets no click.
   const isInUse = (part) =>
+    part.matches(":active") ||
     part.querySelector("details[open]") !== null ||
     [...part.querySelectorAll("input")].some((input) => input === document.activeElement || input.value !== input.defaultValue);
 
