@@ -332,6 +332,9 @@ networkPolicy:
   backupStore: {peers: [], port: 443}
   # The provider of signIn.oidc, with its token and UserInfo endpoints.
   oidc: {peers: [], port: 443}
+  # The clusters' own addresses, where web asks their views: the edge proxies of all regions. For node ports, endPort
+  # makes port the first of a range.
+  engines: {peers: [], port: 443, endPort: 0}
 
 # For evaluation only: a bundled PostgreSQL and Redis, one pod each, without backups or failover. They use the same
 # Secrets as external servers. Use the hosts trial-postgres and trial-redis, and alphanumeric passwords.

@@ -406,6 +406,15 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         assert opened == ({"web", "trial-postgres", "trial-redis"} if name == "trial" else {"web"})
 
 
+@pytest.mark.parametrize("ports", [{"port": 8443}, {"port": 30000, "endPort": 32767}])
+def test_only_web_may_reach_the_engines(helm: str, ports: Values) -> None:
+    peers = [{"ipBlock": {"cidr": "198.51.100.44/32"}}]
+    objects = render(helm, external(networkPolicy={"engines": {"peers": peers, **ports}}))
+    policy = get_object(objects, "NetworkPolicy", "engines")["spec"]
+    assert policy["egress"] == [{"to": peers, "ports": [{**ports, "protocol": "TCP"}]}]
+    assert [term["values"] for term in policy["podSelector"]["matchExpressions"]] == [["web"]]
+
+
 def test_evaluation_databases_are_off_by_default(rendered: dict[str, list[Object]]) -> None:
     for name, objects in rendered.items():
         trials = [obj for obj in objects if obj["metadata"]["name"].startswith("trial")]
@@ -455,6 +464,10 @@ REFUSED: list[tuple[Values, str]] = [
     ({"networkPolicy": {"mail": {"peers": []}}}, "networkPolicy.mail.peers: is required"),
     ({"networkPolicy": {"kubernetesApi": {"peers": []}}}, "networkPolicy.kubernetesApi.peers: is required"),
     ({"networkPolicy": {"mail": {"port": 0}}}, "/networkPolicy/mail/port"),
+    (
+        {"networkPolicy": {"engines": {"peers": [{"ipBlock": {"cidr": "198.51.100.44/32"}}], "endPort": 80}}},
+        "networkPolicy.engines.endPort: must be",
+    ),
     ({"trial": {"postgres": {"enabled": "yes"}}}, "/trial/postgres/enabled"),
     ({"region": {"values": {"storge": {"className": "fast"}}}}, "storge"),
     ({"region": {"values": {"edge": {"kind": "route"}}}}, "/region/values/edge/kind"),

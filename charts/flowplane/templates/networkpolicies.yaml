@@ -104,6 +104,13 @@ spec:
 {{- if ((.Values.signIn).oidc).enabled }}
 {{- $destinations = append $destinations (dict "name" "oidc" "target" (merge (dict) $policy.oidc (dict "port" 443)) "from" (list "web")) }}
 {{- end }}
+{{- if ($policy.engines).peers }}
+{{- $engines := merge (dict) $policy.engines (dict "port" 443) }}
+{{- if and $engines.endPort (lt (int $engines.endPort) (int $engines.port)) }}
+{{- fail "networkPolicy.engines.endPort: must be 0, or at least the port." }}
+{{- end }}
+{{- $destinations = append $destinations (dict "name" "engines" "target" $engines "from" (list "web")) }}
+{{- end }}
 {{- range $destinations }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -118,6 +125,6 @@ spec:
     - to:
         {{- toYaml .target.peers | nindent 8 }}
       ports:
-        - {port: {{ int .target.port }}, protocol: TCP}
+        - {port: {{ int .target.port }}{{ with .target.endPort }}, endPort: {{ int . }}{{ end }}, protocol: TCP}
 {{- end }}
 {{- end }}
