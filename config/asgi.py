@@ -8,15 +8,20 @@ from __future__ import annotations
 
 import asyncio
 import string
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack
+from functools import partial
 from urllib.parse import quote
+from weakref import WeakValueDictionary
 
 from hypercorn.middleware import AsyncioWSGIMiddleware
 from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCallable, HTTPScope, Scope
 
 from config import wsgi  # sets Django up, which the imports below need
+from config.observability import is_private_var
 from config.parsers import PayloadTooLarge
 from config.problems import CONTENT_TYPE, HttpProblem, to_json
+from config.view_paths import cluster_of
 
 _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 # Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens
@@ -24,6 +29,10 @@ _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 _account_forms = asyncio.Semaphore(2)
 # Company sign-in waits for the provider. It has its own queue, so that passwords work while the provider is slow.
 _company_sign_ins = asyncio.Semaphore(2)
+# A view that hangs holds its thread for many seconds. So these requests have their own threads, of which one cluster
+# gets two. A view answers one question at a time anyway.
+_view_threads = ThreadPoolExecutor(6, thread_name_prefix="view")
+_view_requests: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
@@ -32,6 +41,9 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         await _django(scope, receive, send)
         return
     received_bytes = 0
+    is_for_view = cluster_of(scope["path"]) is not None
+    # Each request is a task of its own, in which the server also logs what this function raises.
+    is_private_var.set(is_for_view)
     limit = _limit_of(scope)
     stack = AsyncExitStack()
 
@@ -54,15 +66,29 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
                     pass  # an earlier response would close the whole connection
                 await _refuse(problem, send)
             else:
-                await _django(_normalize(scope), receive_checked, send)
+                await (_ask_view if is_for_view else _django)(_normalize(scope), receive_checked, send)
     except EOFError:
         pass  # the client disconnected, and a partial request must not take effect
     except PayloadTooLarge as error:
         await _refuse(HttpProblem(error.status_code, error.default_code, str(error.detail)), send)
 
 
+async def _ask_view(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
+    """Run Django as `_django` does, but in the threads for views."""
+    loop = asyncio.get_running_loop()
+    await _django.wsgi_app(
+        scope,
+        receive,
+        send,
+        partial(loop.run_in_executor, _view_threads),
+        lambda call, *arguments: asyncio.run_coroutine_threadsafe(call(*arguments), loop).result(),
+    )
+
+
 def _limit_of(scope: HTTPScope) -> asyncio.Semaphore | None:
     """Return the limit that this request must wait for, if any."""
+    if (cluster_id := cluster_of(scope["path"])) is not None:
+        return _view_requests.setdefault(cluster_id, asyncio.Semaphore(2))
     if scope["path"].startswith("/accounts/oidc/"):
         return _company_sign_ins
     return _account_forms if scope["method"] != "GET" and scope["path"].startswith("/accounts/") else None

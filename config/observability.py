@@ -6,6 +6,7 @@ import json
 import logging
 import re
 import time
+import traceback
 import uuid
 from collections.abc import Callable
 from contextvars import ContextVar
@@ -16,6 +17,8 @@ from django.core.exceptions import DisallowedHost
 from django.http import HttpRequest, HttpResponse
 from prometheus_client import Histogram, disable_created_metrics
 
+from config.view_paths import cluster_of
+
 REQUEST_ID_HEADER = "X-Request-Id"
 # The key in `request.META` under which the apps read the id.
 REQUEST_ID_KEY = "flowplane.request_id"
@@ -24,6 +27,8 @@ _REQUEST_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:=/+-]{0,63}")
 
 logger = logging.getLogger(__name__)
 request_id_var: ContextVar[str] = ContextVar("request_id", default="")
+# Whether the current request is for a cluster's view. Its path, query, body and errors may then be workflow state.
+is_private_var: ContextVar[bool] = ContextVar("is_private", default=False)
 
 disable_created_metrics()  # type: ignore[no-untyped-call]
 REQUEST_SECONDS = Histogram(
@@ -45,6 +50,9 @@ _CONTEXT_FIELDS = (
 # Existing log queries use these names. Each repeats the value of a context field.
 _FIELD_ALIASES = {"turn_id": "reconcile_id"}
 
+# These write only routes, codes and their own sentences.
+_CONTENT_FREE_LOGGERS = frozenset({__name__, "config.problems"})
+
 _METHODS = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
 
 
@@ -57,20 +65,22 @@ class LineFormatter(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         """Render the record with its known context fields."""
+        request = _request_of(record)
+        is_private = is_private_var.get() or (request is not None and cluster_of(request.path) is not None)
         fields = {
             "at": datetime.fromtimestamp(record.created, tz=UTC).isoformat(timespec="milliseconds"),
             "level": record.levelname.lower(),
             "logger": record.name,
-            "message": record.getMessage(),
-            # Django logs a response after the middleware has returned, and attaches the request to the record.
-            "request_id": request_id_var.get() or _request_id_of(record),
+            "message": _private_message(record) if is_private else record.getMessage(),
+            "request_id": request_id_var.get() or (str(request.META.get(REQUEST_ID_KEY, "")) if request else ""),
         }
         extra = {name: str(getattr(record, name)) for name in _CONTEXT_FIELDS if hasattr(record, name)}
         extra |= {alias: extra[name] for alias, name in _FIELD_ALIASES.items() if name in extra}
         fields |= extra
         # Any client can send a wrong Host, and the traceback adds nothing to the message.
         if record.exc_info and not isinstance(record.exc_info[1], DisallowedHost):
-            fields["exception"] = self.formatException(record.exc_info)
+            error = record.exc_info
+            fields["exception"] = _private_traceback(error[1]) if is_private else self.formatException(error)
         if self._as_json:
             return json.dumps(fields)
         context = " ".join(f"{name}={fields[name]}" for name in ("request_id", *extra) if fields.get(name))
@@ -90,26 +100,55 @@ class RequestMiddleware:
         request_id = given if _REQUEST_ID.fullmatch(given) else uuid.uuid4().hex
         request.META[REQUEST_ID_KEY] = request_id  # the apps below may not import this module
         token = request_id_var.set(request_id)
+        privacy = is_private_var.set(cluster_of(request.path) is not None)
         started = time.monotonic()
         try:
             response = self._get_response(request)
             _record(request, response.status_code, time.monotonic() - started)
         finally:
             request_id_var.reset(token)
+            is_private_var.reset(privacy)
         response[REQUEST_ID_HEADER] = request_id
         return response
 
 
 def _record(request: HttpRequest, status: int, seconds: float) -> None:
     """Measure and log by route: a path may hold a secret, such as an invitation's token."""
-    route = request.resolver_match.route if request.resolver_match else "none"
-    # Each unknown method and each page of the operator site would otherwise create its own series.
-    method = request.method if request.method in _METHODS else "other"
+    method, route = _describe(request)
+    # Each page of the operator site would otherwise create its own series.
     REQUEST_SECONDS.labels(method, "operator/" if route.startswith("operator/") else route, status).observe(seconds)
     if settings.LOG_REQUESTS:
         logger.info("%s %s %d", method, route, status, extra={"seconds": round(seconds, 3)})
 
 
-def _request_id_of(record: logging.LogRecord) -> str:
+def _describe(request: HttpRequest) -> tuple[str, str]:
+    """Return a request's method and route, in words that the client has not chosen."""
+    method = str(request.method) if request.method in _METHODS else "other"
+    return method, request.resolver_match.route if request.resolver_match else "none"
+
+
+def _request_of(record: logging.LogRecord) -> HttpRequest | None:
+    """Django logs a response after the middleware has returned, and attaches the request to the record."""
     request = getattr(record, "request", None)
-    return str(request.META.get(REQUEST_ID_KEY, "")) if isinstance(request, HttpRequest) else ""
+    return request if isinstance(request, HttpRequest) else None
+
+
+def _private_message(record: logging.LogRecord) -> str:
+    """Return a message that says what happened and where, but quotes nothing."""
+    if record.name in _CONTENT_FREE_LOGGERS:
+        return record.getMessage()
+    if request := _request_of(record):
+        return " ".join((*_describe(request), str(getattr(record, "status_code", "")))).rstrip()
+    return f"The message from {record.filename}:{record.lineno} is withheld, because it may quote workflow state."
+
+
+def _private_traceback(error: BaseException | None) -> str:
+    """Return the frames and types of an error and its causes, without their messages."""
+    chain: list[BaseException] = []
+    while error is not None and error not in chain:
+        chain.append(error)
+        error = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+    return "\n".join(
+        f"Traceback (most recent call last):\n{''.join(traceback.format_tb(it.__traceback__))}{type(it).__name__}"
+        for it in reversed(chain)
+    )

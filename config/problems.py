@@ -25,7 +25,7 @@ from rest_framework import exceptions as drf
 from rest_framework.views import set_rollback
 
 from common.errors import ControlPlaneError, Temporary
-from config.observability import request_id_var
+from config.observability import is_private_var, request_id_var
 
 CONTENT_TYPE = "application/problem+json"
 TYPE_PREFIX = "urn:flowplane:problem:"
@@ -278,6 +278,7 @@ def _log(error: Exception, problem: HttpProblem) -> None:
     """Log server errors. For client errors the response has the message, so log only the internal detail."""
     internal = error.internal if isinstance(error, ControlPlaneError) else ""
     if problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        logger.error("%s: %s", problem.code, internal or problem.detail, extra={"code": problem.code}, exc_info=error)
+        detail = "" if is_private_var.get() else problem.detail
+        logger.error("%s: %s", problem.code, internal or detail, extra={"code": problem.code}, exc_info=error)
     elif internal:
         logger.info("%s: %s", problem.code, internal, extra={"code": problem.code})

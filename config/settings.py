@@ -103,6 +103,7 @@ MIDDLEWARE = [
     "config.observability.RequestMiddleware",
     "config.proxies.TrustedProxyMiddleware",
     "django.middleware.security.SecurityMiddleware",
+    "config.view_paths.ViewPathMiddleware",
     "console.assets.StaticFilesMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
     "config.health.HostCheckMiddleware",

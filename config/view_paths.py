@@ -1,0 +1,72 @@
+"""The paths below a cluster's `view/`, in the console and the REST API. They and their queries are workflow state."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from urllib.parse import quote, unquote, urlencode
+
+from django.conf import settings
+from django.http import HttpRequest, HttpResponseRedirect
+from django.http.response import HttpResponseBase
+from django.shortcuts import resolve_url
+
+# Not anchored, so that a path with a mistake at its start is kept private too.
+_VIEW = re.compile(r"/clusters/+([^/]*)/+view\b")
+_RETURN_PAGE = "after-sign-in"
+_RETURN_COOKIE = "return_to"
+_RETURN_SECONDS = 900
+
+
+def cluster_of(path: str) -> str | None:
+    """Return the cluster's id as a path below its view spells it, or None for any other path."""
+    found = _VIEW.search(path)
+    return found[1] if found else None
+
+
+class ViewPathMiddleware:
+    """Keeps these paths and their responses out of caches, out of `Referer`, and out of the sign-in's session."""
+
+    def __init__(self, get_response: Callable[[HttpRequest], HttpResponseBase]) -> None:
+        self._get_response = get_response
+
+    def __call__(self, request: HttpRequest) -> HttpResponseBase:
+        """Handle the request."""
+        cluster_id = cluster_of(request.path)
+        if cluster_id is None:
+            return self._get_response(request)
+        cluster_page = f"/clusters/{quote(cluster_id)}"
+        if request.path == f"{cluster_page}/view/{_RETURN_PAGE}":
+            response = _return(request, cluster_page)
+        else:
+            response = self._get_response(request)
+            if response.get("Location", "").startswith(f"{resolve_url(settings.LOGIN_URL)}?"):
+                response = _sign_in(request, cluster_page)
+        response["Cache-Control"] = "no-store"
+        response["Referrer-Policy"] = "strict-origin"
+        return response
+
+
+def _sign_in(request: HttpRequest, cluster_page: str) -> HttpResponseBase:
+    """Redirect to the sign-in. It keeps `next` in the session, so only the browser may remember the page."""
+    return_page = f"{cluster_page}/view/{_RETURN_PAGE}"
+    response = HttpResponseRedirect(f"{resolve_url(settings.LOGIN_URL)}?{urlencode({'next': return_page})}")
+    if request.method == "GET" and "HX-Request" not in request.headers:
+        response.set_cookie(
+            _RETURN_COOKIE,
+            quote(request.get_full_path(), safe=""),
+            max_age=_RETURN_SECONDS,
+            path=return_page,
+            secure=settings.SESSION_COOKIE_SECURE,
+            httponly=True,
+            samesite="Lax",
+        )
+    return response
+
+
+def _return(request: HttpRequest, cluster_page: str) -> HttpResponseBase:
+    """Redirect to the page that the browser remembers, or else to the cluster's."""
+    page = unquote(request.COOKIES.get(_RETURN_COOKIE, ""))
+    response = HttpResponseRedirect(page if page.startswith(f"{cluster_page}/view") else cluster_page)
+    response.delete_cookie(_RETURN_COOKIE, path=request.path, samesite="Lax")
+    return response
