@@ -9,6 +9,7 @@ from drf_spectacular.extensions import OpenApiAuthenticationExtension, OpenApiSe
 from rest_framework.serializers import CharField
 
 from config.problems import CONTENT_TYPE
+from config.view_paths import cluster_of
 from tenants.roles import SCOPE_DESCRIPTIONS
 
 _WRITES = ("post", "put", "patch", "delete")
@@ -58,6 +59,11 @@ _ON_WRITES = {
     "415": "The body is not JSON.",
     "422": "The idempotency key was used for another request.",
 }
+_OF_THE_VIEW = {
+    "409": "The cluster has no view, its engine does not run, or no instance matches.",
+    "422": "The search takes too long, or its answer is too large.",
+}
+_ON_REPAIRS = {"504": "The view did not confirm the request, and may have carried it out."}
 _RETRYABLE = {
     "429": "Your organization has sent too many requests; see Retry-After.",
     "503": "Not available right now; see Retry-After.",
@@ -118,9 +124,12 @@ def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
             errors = _ALWAYS | (_WITH_ID if "{" in path else {}) | (_ON_WRITES if is_write else {}) | _RETRYABLE
             if any(parameter["name"] == "as_of" for parameter in operation.get("parameters", ())):
                 errors |= {"409": "This time cannot be restored."}
+            is_of_view = cluster_of(path) is not None
+            if is_of_view:
+                errors |= _OF_THE_VIEW | (_ON_REPAIRS if is_write else {})
             for status, description in errors.items():
                 operation["responses"].setdefault(status, _response(description))
-            if is_write:
+            if is_write and not is_of_view:
                 operation.setdefault("parameters", []).append(_IDEMPOTENCY_PARAMETER)
             _complete(operation, result["components"]["schemas"])
     return result

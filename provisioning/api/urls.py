@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from django.urls import path
+from django.urls import include, path
 
 from provisioning.api import archives, backups, files, views
 
@@ -34,6 +34,7 @@ urlpatterns = [
     path(_CREDENTIAL, views.CredentialView.as_view(), name="cluster-credential"),
     path(f"{_CREDENTIAL}/secrets", views.SecretsView.as_view(), name="cluster-credential-secrets"),
     path(f"{_CREDENTIAL}/secrets/<uuid:secret_id>", views.SecretView.as_view(), name="cluster-credential-secret"),
+    path(f"{_CLUSTER}/view/", include("provisioning.api.view.urls")),
     path("backups", backups.BackupsView.as_view(), name="backups"),
     path("backups/<uuid:backup_id>", backups.BackupView.as_view(), name="backup"),
     path("backups/<uuid:backup_id>/drill", backups.DrillView.as_view(), name="backup-drill"),

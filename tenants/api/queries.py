@@ -44,11 +44,14 @@ class Query(serializers.Serializer[Any]):
     @classmethod
     def read(cls, parameters: QueryDict) -> dict[str, Any]:
         """Return validated parameters. Raises `InvalidRequest` or `ValidationError` naming the first invalid one."""
-        query = cls(data=parameters.dict())
+        data: dict[str, Any] = parameters.dict()
+        query = cls(data=data)
         for name, values in parameters.lists():
             if name not in query.fields and (name, values[0]) not in _IMPLIED:
                 raise InvalidRequest(_unknown_parameter_message(name, list(query.fields)), field=name)
-            if len(values) > 1:
+            if isinstance(query.fields.get(name), serializers.ListField):
+                data[name] = values
+            elif len(values) > 1:
                 raise InvalidRequest(f"The query parameter “{name}” is given more than once.", field=name)
         query.is_valid(raise_exception=True)
         return dict(query.validated_data)

@@ -32,7 +32,8 @@ def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handle
 
     def declare(handler: _Handler) -> _Handler:
         vars(handler).update(query=query, headers={header.name for header in headers})
-        return extend_schema(parameters=[query, *headers])(handler)
+        # The generator fails on a query without fields.
+        return extend_schema(parameters=[*([query] if query().fields else []), *headers])(handler)
 
     return declare
 

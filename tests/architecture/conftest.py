@@ -25,6 +25,9 @@ from tests.provisioning.rows import make_backup
 
 __all__ = ["region"]
 
+# What the routes of a cluster's view name. Only an engine has these, so they are no ids of the organization.
+VIEW_IDS = {"instance_key": "1", "definition_key": "1", "process_id": "orders", "repair_id": "1"}
+
 
 @dataclass(frozen=True)
 class TenantResources:
@@ -42,7 +45,7 @@ class TenantResources:
 
     def ids_for(self, pattern: str) -> dict[str, str]:
         """Return the ids for a route's parameters. API credential routes get the ids of the API credential."""
-        return self.ids | (self.api_ids if "api-credentials" in pattern else {})
+        return VIEW_IDS | self.ids | (self.api_ids if "api-credentials" in pattern else {})
 
     @property
     def private_values(self) -> set[str]:

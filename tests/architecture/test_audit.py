@@ -23,6 +23,9 @@ from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person
 from tests.provisioning.rows import make_healthy, offer_release, put_on_former_engine
+from tests.views import ViewEngine, view_engine
+
+__all__ = ["view_engine"]
 
 pytestmark = pytest.mark.django_db
 
@@ -93,11 +96,16 @@ def write_routes(prefix: str) -> list[tuple[str, Route]]:
     ]
 
 
-def prepare_cluster(acorns: TenantResources, route: Route) -> dict[str, str]:
+def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -> dict[str, str]:
     """Put the cluster in a state that allows the change, and return the ids that the route needs."""
     actor, cluster_id = acorns.owner.actor, acorns.cluster.pk
     ids, action = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
-    if action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
+    if "/view/" in route.pattern:
+        engine.serve(Cluster.objects.get(pk=cluster_id))
+        engine.wait_for_view()  # an earlier route may have rebuilt it
+        repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
+        ids |= {"repair_id": str(repair.json()["id"])}
+    elif action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
         operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=action == "force")
         Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable")
         ids |= {"operation_id": str(operation.pk)}
@@ -140,13 +148,13 @@ def ready(resources: TenantResources) -> TenantResources:
 
 
 def test_api_change_records_one_event(
-    ready: TenantResources, alice: Person, api: Callable[[Person], RestClient]
+    ready: TenantResources, alice: Person, api: Callable[[Person], RestClient], view_engine: ViewEngine
 ) -> None:
     client, known = api(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     for method, route in write_routes("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
         with rolled_back():
-            ids = prepare_cluster(ready, route)
+            ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
             response = getattr(client, method)(route.address(ids), body, format="json")
             assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
@@ -154,7 +162,7 @@ def test_api_change_records_one_event(
 
 
 def test_console_change_records_one_event(
-    ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient]
+    ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient], view_engine: ViewEngine
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     changed = 0
@@ -162,7 +170,7 @@ def test_console_change_records_one_event(
         if route.pattern.startswith("/api/"):
             continue
         with rolled_back():
-            ids = prepare_cluster(ready, route)
+            ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from rest_framework.test import APIClient
 
+from provisioning.models import Cluster
 from tenants.roles import API_SCOPES, Role
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
@@ -50,6 +51,8 @@ def test_permissions_match_the_committed_table(
     bearer: Callable[..., APIClient],
     tmp_path: Path,
 ) -> None:
+    # Without an address, no request gets as far as a view. tests/provisioning/api/test_view.py has a real one.
+    Cluster.objects.filter(pk=resources.cluster.pk).update(endpoint_grpc="")
     clients = {Role.OWNER.value: api(alice)}
     for role in Role:
         if role is not Role.OWNER:

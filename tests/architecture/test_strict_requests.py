@@ -38,7 +38,11 @@ def assert_rejected(api, alice):
 
     def check(name, method, address, body="", **headers):
         response = client.generic(method, address, body, content_type="application/json", headers=headers)
-        assert (response.status_code, response.json().get("field")) == (400, name), (method, address, response.content)
+        assert (response.status_code, str(response.json().get("field")).partition(".")[0]) == (400, name), (
+            method,
+            address,
+            response.content,
+        )
         assert name in response.json()["detail"]
 
     return check
@@ -53,7 +57,8 @@ def test_an_undocumented_parameter_is_refused_by_name(requests, assert_rejected)
 def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in (name for name, location in known.items() if location == "query"):
-            assert_rejected(name, method, f"{address}?{name}=true&{name}=false")
+            if name != "variable":  # a search can have several
+                assert_rejected(name, method, f"{address}?{name}=true&{name}=false")
             assert_rejected(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
 
 
@@ -107,7 +112,8 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
         schemas = {
             p["name"]: p["schema"] for p in operations.get("get", {}).get("parameters", ()) if p["in"] == "query"
         }
-        if "limit" not in schemas:
+        # An engine applies the filters of its view: see tests/provisioning/api/test_view.py.
+        if "limit" not in schemas or "/view/" in path:
             continue
         address = path.format(**resources.ids)
         items = client.get(address).json()["items"]

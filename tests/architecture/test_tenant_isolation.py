@@ -15,6 +15,7 @@ import pytest
 from rest_framework.test import APIClient
 
 from provisioning import services
+from tenants.roles import VIEW_SCOPES
 from tenants.scoping import OrganizationQuerySet
 from tests.architecture.conftest import TenantResources, fingerprint_rows, rolled_back
 from tests.architecture.routes import Route, all_routes
@@ -141,7 +142,7 @@ def test_token_cannot_access_other_organizations(
     resources: TenantResources, charlie: Person, bearer: Callable[..., APIClient]
 ) -> None:
     scopes = ("organization:read", "members:read", "clusters:read", "clusters:write", "clusters:delete")
-    client = bearer(charlie, *scopes, "credentials:read", "credentials:write", "audit:read")
+    client = bearer(charlie, *scopes, "credentials:read", "credentials:write", "audit:read", *VIEW_SCOPES)
     for route in with_parameters("/api/"):
         for method in route.methods:
             body = BODIES.get((method, route.pattern), {})

@@ -60,7 +60,7 @@ VALUES = merged(
     IN_PODS,
     {
         "addresses": {"public": ADDRESS, "api": ADDRESS},
-        "networkPolicy": {"backupStore": {"peers": NODE}},
+        "networkPolicy": {"backupStore": {"peers": NODE}, "engines": {"peers": EDGE, "port": 8443}},
         "caBundle": {"existingSecret": "flowplane-authority", "key": "tls.crt"},
         "options": {"undoWindowSeconds": WINDOW_SECONDS},
         "region": {
@@ -251,6 +251,15 @@ def test_a_stock_client_fulfils_orders_through_the_edge(
     assert namespace_of(kubernetes, cluster).get("statefulset/engine")["status"]["readyReplicas"] == 1
     assert namespace_of(kubernetes, cluster).get("secret/registry")["type"] == "kubernetes.io/dockerconfigjson"
     fulfil_orders(credentials(customer, cluster), tmp_path / "ledger")
+
+    # Web asks the view through the same edge.
+    (engine,) = namespace_of(kubernetes, cluster).get("pod/engine-0")["spec"]["containers"]
+    assert engine["securityContext"]["readOnlyRootFilesystem"]
+    instances = f"/clusters/{cluster['id']}/view/instances"
+    completed = f"{instances}?process=order-fulfilment&state=completed"
+    eventually(lambda: customer.request("GET", completed).json().get("items"), seconds=60)
+    key = customer.api("GET", completed)["items"][0]["key"]
+    assert customer.api("GET", f"{instances}/{key}")["variables"]["items"]
 
 
 def test_modified_network_policies_are_repaired_promptly(kubernetes: Kubernetes, cluster: dict[str, Any]) -> None:

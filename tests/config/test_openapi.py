@@ -75,12 +75,13 @@ def test_every_operation_documents_its_errors(document: dict[str, Any]) -> None:
                 assert list(content) == ["application/problem+json"], (path, method, status)
 
 
-def test_every_write_takes_an_idempotency_key(document: dict[str, Any]) -> None:
+def test_every_write_outside_a_view_takes_an_idempotency_key(document: dict[str, Any]) -> None:
     views = dict(routes(get_resolver().url_patterns))
     for path, view in views.items():
         for method in ("post", "put", "patch", "delete"):
             if handler := getattr(view, method, None):
-                assert getattr(handler, "is_idempotent", False), f"{method} {path} lacks @idempotent()"
+                # A key stores the request's digest and its response, and those of a view are workflow state.
+                assert getattr(handler, "is_idempotent", False) is ("/view/" not in path), (method, path)
 
 
 def test_the_document_is_served(document: dict[str, Any], anonymous: RestClient, db: None) -> None:
@@ -107,6 +108,8 @@ def test_responses_match_their_schemas(
             address = address.replace(name, value)
         if "get" not in operations or "{" in address or address.endswith("env-file") or "/trust/" in address:
             continue
+        if "/view/" in address:
+            continue  # these need an engine: see tests/provisioning/api/test_view.py
         response = client.get(address)
         assert response.status_code == 200, (address, response.content)
         schema = operations["get"]["responses"]["200"]["content"]["application/json"]["schema"]

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import chain
 from pathlib import Path
 from typing import Any
 from uuid import UUID, uuid4
 
 import grpc
 import pytest
+import requests
 from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto import gateway_pb2_grpc
 
@@ -34,6 +38,7 @@ from tests.e2e.canaries import (
 from tests.e2e.clusters import mark_time
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.stack import Stack
+from tests.e2e.view_requests import ViewRequests
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -50,6 +55,7 @@ CANARIES = (
     "worker name",
     "resource name",
     "REST traffic",
+    "request text",
 )
 
 
@@ -107,6 +113,13 @@ def first_job(stub: Any, call: dict[str, Any], canaries: Mapping[str, str]) -> A
     return wait_for(check, seconds=120, what="The first job")
 
 
+def kill_engine(stack: Stack, cluster_id: str) -> None:
+    for pid in stack.engines(cluster_id):
+        with suppress(ProcessLookupError):  # the view ends with its node
+            os.kill(pid, signal.SIGKILL)
+    wait_for(lambda: None if stack.engines(cluster_id) else True, seconds=60, what="The engine's exit")
+
+
 def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
@@ -122,7 +135,15 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         assert variables["CAMUNDA_REST_ADDRESS"]
         program = [sys.executable, "-P", REST_CLIENT, canaries["REST traffic"]]
         subprocess.run(program, cwd=tmp_path, env=variables, check=True, timeout=240)
+        view = ViewRequests(customer, cluster_id, canaries)
+        answers = view.ask()
+        shown = CANARIES[:7]
+        assert [name for name in shown if canaries[name] not in answers] == []
+        view.repair()
         as_of = mark_time()
+        with stack.without("worker", "clock", "watch"):
+            kill_engine(stack, cluster_id)
+            view.ask_in_vain(503)
         # Now that the engine has data, run everything that observes a cluster: stop, start, backup, restore and the
         # read endpoints.
         for change in ("suspend", "resume", "backups"):
@@ -159,6 +180,13 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
     assert find_canaries(counted, manifests(stack.home))
     assert find_canaries(canaries, manifests(stack.home)) == []
 
+    assert find_canaries({"route": "view/processes/<str:process_id>"}, files(stack.home.logs))
+    metrics = requests.get(f"{stack.public_url}/metrics", timeout=60).content
+    assert b"view/processes/<str:process_id>" in metrics
+    # The engine's own log may name a key.
+    key_only = {"instance key": view.instance_key}
+    assert find_canaries(key_only, chain(postgres_dump(stack), monitor.chunks(), files(stack.home.logs))) == []
+
     # Secrets and access tokens must not be stored either.
     canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token, **counted}
     found = [
@@ -168,5 +196,6 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         *find_canaries(canaries, monitor.chunks()),
         *find_canaries(canaries, control_plane_files(stack.home)),
         *find_canaries(canaries, iter(logs)),
+        *find_canaries(canaries | key_only, iter([("the metrics", metrics)])),
     ]
     assert found == []

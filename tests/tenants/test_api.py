@@ -37,6 +37,9 @@ def test_me_returns_the_caller_and_its_permissions(api: Any, bob: Person) -> Non
             "credentials:write",
             "members:read",
             "organization:read",
+            "variables:read",
+            "workflows:read",
+            "workflows:write",
         ],
     }
 

@@ -1,0 +1,51 @@
+"""The routes below a cluster's `view/`. Each has the same path as in the view's own interface."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.urls import URLPattern, path
+
+from provisioning.api.view import answers, requests, views
+from tenants.roles import Permission
+
+_INSTANCE = "instances/{instance_key}"
+_REPAIR = "repairs/{repair_id}"
+
+
+def _ask(route: str, *description: Any, name: str = "", **options: Any) -> URLPattern:
+    view = views.question(route, *description, **options).as_view()
+    return path(route.replace("{", "<str:").replace("}", ">"), view, name=name)
+
+
+urlpatterns = [
+    _ask("overview", "get_overview", "Read a cluster's figures and its first stalls", answers.OVERVIEW),
+    _ask("stalls", "list_stalls", "List what is stuck", answers.STALLS),
+    _ask("processes", "list_processes", "List processes", answers.PROCESSES),
+    _ask("processes/{process_id}", "get_process", "Read a process", answers.PROCESS, requests.ProcessQuery),
+    _ask("definitions/{definition_key}/diagram", "get_diagram", "Read a version's diagram", answers.DIAGRAM),
+    _ask("instances", "list_instances", "Search instances", answers.INSTANCES, requests.InstanceQuery),
+    _ask(_INSTANCE, "get_instance", "Read an instance", answers.INSTANCE),
+    _ask(f"{_INSTANCE}/timeline", "list_timeline", "List an instance's elements", answers.TIMELINE, requests.ListQuery),
+    _ask(
+        f"{_INSTANCE}/variables",
+        "list_variables",
+        "List an instance's variables",
+        answers.VARIABLES,
+        requests.ListQuery,
+        needs=Permission.VARIABLES_READ,
+    ),
+    _ask("incidents", "list_incidents", "List open incidents", answers.INCIDENTS, requests.PlaceQuery),
+    _ask("jobs", "list_jobs", "List open jobs", answers.JOBS, requests.JobQuery),
+    _ask("job-types", "list_job_types", "List job types and their workers", answers.JOB_TYPES),
+    _ask("timers", "list_timers", "List timers", answers.TIMERS, requests.PlaceQuery),
+    _ask(
+        "subscriptions", "list_subscriptions", "List subscriptions", answers.SUBSCRIPTIONS, requests.SubscriptionQuery
+    ),
+    _ask("messages", "list_messages", "List published messages", answers.MESSAGES, requests.MessageQuery),
+    path("repairs", views.RepairsView.as_view()),
+    _ask(_REPAIR, "get_repair", "Read a repair's progress", answers.REPAIR, name="view-repair"),
+    _ask(f"{_REPAIR}/instances", "list_outcomes", "List a repair's instances", answers.OUTCOMES, requests.OutcomeQuery),
+    path("repairs/<str:repair_id>/stop", views.StopRepairView.as_view()),
+    path("rebuild", views.RebuildView.as_view()),
+]

@@ -1,0 +1,98 @@
+"""Sends canaries through every path below a cluster's `view/`, in requests that succeed and in some that fail."""
+
+from urllib.parse import quote
+
+import requests
+
+from embedded.http_client import wait_for
+
+# Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
+CONSOLE_PAGES = ()
+QUESTIONS = (
+    "overview",
+    "stalls",
+    "processes",
+    "processes/{process_id}",
+    "instances?process={process_id}&variable=order.customer%3D{variable}",
+    "instances/{instance_key}",
+    "instances/{instance_key}/timeline",
+    "instances/{instance_key}/variables",
+    "incidents?process={process_id}&instance={instance_key}",
+    "jobs?type={job_type}&worker={worker_name}",
+    "job-types",
+    "timers?process={process_id}",
+    "subscriptions?correlation_key={correlation_key}",
+    "messages?name={message_name}",
+    "repairs",
+)
+REFUSED = {
+    "processes/{request_text}": 404,
+    "instances/{request_text}": 400,
+    "instances/{instance_key}/{request_text}": 404,
+    "instances?{request_text}=1": 400,
+    "instances?variable=%3D{request_text}": 400,
+    "instances?started_after={request_text}": 400,
+}
+
+
+class ViewRequests:
+    """One customer's requests to the view of a cluster whose only instance of the marked process has an incident."""
+
+    def __init__(self, customer, cluster_id, canaries):
+        self._customer, self._view = customer, f"/clusters/{cluster_id}/view"
+        self._names = {name.replace(" ", "_"): quote(text) for name, text in canaries.items()}
+        incidents = f"{self._view}/incidents?process={canaries['process id']}"
+        (incident,) = wait_for(
+            lambda: customer.request("GET", incidents).json().get("items") or None, seconds=60, what="The incident"
+        )
+        self.instance_key = self._names["instance_key"] = incident["instance_key"]
+
+    def ask(self):
+        """Ask every question and open every page, also without signing in. Return the text of the answers."""
+        texts = [self._expect(200, "GET", path).text for path in QUESTIONS]
+        texts += [self._customer.page(self._address(path)) for path in CONSOLE_PAGES]
+        for path, status in REFUSED.items():
+            self._expect(status, "GET", path)
+        root = self._customer.public_url
+        for path in (*QUESTIONS, *REFUSED, *CONSOLE_PAGES):
+            for address in (f"{root}/api/v1{self._address(path)}", f"{root}{self._address(path)}"):
+                for method in ("GET", "POST"):
+                    requests.request(method, address, headers={"Referer": address}, timeout=60)
+        return "".join(texts)
+
+    def repair(self):
+        """Run repairs that leave the incident open."""
+        text, selected = self._names["request_text"], {"instances": [self.instance_key]}
+        wanted = {"process": self._names["process_id"], "variable": [f"order.customer = {self._names['variable']}"]}
+        change = {"action": {"type": "set_variables", "variables": {text: text}}, "filter": wanted}
+        assert self._expect(200, "POST", "repairs?dry_run=true", change).json()["instance_count"] == 1
+        assert self._run(change)["succeeded_count"] == 1
+        assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
+        move = {"type": "move", "source": self._failed_element(), "target": text}
+        assert self._run({"action": move, **selected})["failed_count"] == 1
+        self._expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
+        self._expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
+        self._expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
+        self._expect(200, "POST", "rebuild")
+
+    def ask_in_vain(self, status):
+        """Ask a view that cannot answer."""
+        for path in QUESTIONS:
+            self._expect(status, "GET", path)
+
+    def _failed_element(self):
+        return self._expect(200, "GET", "incidents?instance={instance_key}").json()["items"][0]["element_id"]
+
+    def _run(self, body):
+        path = f"repairs/{self._expect(202, 'POST', 'repairs', body).json()['id']}"
+        wait_for(lambda: self._expect(200, "GET", path).json()["state"] == "done" or None, seconds=60, what="A repair")
+        self._expect(200, "GET", f"{path}/instances")
+        return self._expect(200, "POST", f"{path}/stop").json()
+
+    def _address(self, path):
+        return f"{self._view}/{path.format_map(self._names)}"
+
+    def _expect(self, status, method, path, body=None, headers=None):
+        response = self._customer.request(method, self._address(path), body, headers)
+        assert response.status_code == status, (path, response.text)
+        return response

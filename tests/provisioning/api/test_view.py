@@ -1,0 +1,265 @@
+"""The REST routes of a cluster's view, with a real engine behind them."""
+
+import re
+
+import jsonschema
+import pytest
+from django.db import connection, transaction
+from django.test.utils import CaptureQueriesContext
+from drf_spectacular.generators import SchemaGenerator
+from joserfc import jwt
+from joserfc.jwk import KeySet
+
+from common.errors import NotFound, NotPermitted
+from embedded.engine import SOURCE
+from embedded.http_client import wait_for
+from provisioning import selectors, workflows
+from provisioning.models import Cluster
+from tenants import tokens
+from tenants.admin.base import operator_of
+from tenants.models import Audience, AuditEvent
+from tenants.roles import VIEW_SCOPES, Role
+from tests.config.schemas import to_strict_schema
+from tests.conftest import set_role
+from tests.factories import make_person, make_user, unique
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.django_db, pytest.mark.engine]
+
+ROUTES = [
+    route
+    for file in sorted(SOURCE.glob("flowplane_engine/view/api/*.py"))
+    for route in re.findall(r'"((?:GET|POST) [^"]+)": _', file.read_text())
+]
+DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"
+CANCEL = {"type": "cancel"}
+
+
+@pytest.fixture
+def view(cluster, view_engine):
+    """The address of the cluster's view."""
+    view_engine.serve(cluster)
+    return f"/api/v1/clusters/{cluster.pk}/view"
+
+
+@pytest.fixture
+def process(view_engine):
+    process_id = unique("orders")
+    view_engine.deploy(process_id)
+    return process_id
+
+
+@pytest.fixture
+def client(api, bob):
+    return api(bob)
+
+
+def read(client, address, **parameters):
+    response = client.get(address, parameters)
+    assert response.status_code == 200, response.content
+    assert response["Cache-Control"] == "no-store"
+    return response.json()
+
+
+def wait_until(check):
+    return wait_for(lambda: check() or None, seconds=60, what="The view's answer")
+
+
+def repair(client, view, action, **selection):
+    """Run a repair to its end, and return it."""
+    response = client.post(f"{view}/repairs", {"action": action, **selection}, format="json")
+    assert (response.status_code, response["Retry-After"]) == (202, "1"), response.content
+    wait_until(lambda: read(client, response["Location"])["state"] != "running")
+    return read(client, response["Location"])
+
+
+def problem(response):
+    return response.status_code, response.json()["code"]
+
+
+def events():
+    set_role("flowplane_system")
+    found = AuditEvent.objects.filter(action__regex="repair|view").order_by("action")
+    return list(found.values_list("action", "changes"))
+
+
+def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, view_engine, process):
+    key = view_engine.start(process)
+    view_engine.start(process)
+    view_engine.fail_job(process)
+    view_engine.command("messages/publication", {"name": "paid", "correlationKey": "other", "timeToLive": 600_000})
+    wait_until(lambda: read(client, f"{view}/stalls")["items"] and read(client, f"{view}/job-types")["items"])
+    done = repair(client, view, {"type": "set_variables", "variables": {"paid": True}}, instances=[key])
+    definition_key = read(client, f"{view}/instances/{key}")["definition_key"]
+    ids = {"instance_key": key, "process_id": process, "repair_id": done["id"], "definition_key": definition_key}
+    document = SchemaGenerator().get_schema(public=True)
+    served = {
+        f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
+        for path, operations in document["paths"].items()
+        for method, operation in operations.items()
+        if path.startswith(DOCUMENTED)
+    }
+    assert {"GET overview", "POST rebuild"} < set(ROUTES) <= served.keys()
+    for path, operation in (served[route] for route in ROUTES if route.startswith("GET")):
+        answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}")
+        schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
+        strict = to_strict_schema(schema | {"components": document["components"]})
+        assert [(e.json_path, e.message) for e in jsonschema.Draft202012Validator(strict).iter_errors(answer)] == []
+        assert answer.get("items", True), f"{path} has nothing to check"
+        # The view knows each parameter that is documented.
+        for parameter in (it for it in operation["parameters"] if it["in"] == "query"):
+            kind = parameter["schema"]
+            sample = {"cursor": "1_1", "variable": "order"}.get(parameter["name"], kind.get("enum", ["1"])[0])
+            value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
+            read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value})
+
+
+def test_filters_and_pages_reach_the_view(client, view, view_engine, process):
+    keys = [view_engine.start(process, city=city, total=total) for city, total in (("Köln & Bonn", 5), ("Bonn", 9))]
+
+    def search(**filters):
+        return read(client, f"{view}/instances", process=process, **filters)
+
+    wait_until(lambda: search()["total"] == 2)
+    assert [item["key"] for item in search(variable=["city ~ bonn", "total > 6"])["items"]] == keys[1:]
+    assert [item["key"] for item in search(variable='city = "Köln & Bonn"')["items"]] == keys[:1]
+    assert [item["key"] for item in search(limit=1, cursor=search(limit=1)["next_cursor"])["items"]] == keys[:1]
+    assert search(started_after="2999-01-01T00:00Z")["items"] == []
+
+
+def test_a_viewer_sees_instances_but_no_variables_and_repairs_nothing(api, acorn, view, view_engine, process):
+    key, viewer = view_engine.start(process, card="4111-private"), api(make_person(acorn, role=Role.VIEWER))
+    wait_until(lambda: viewer.get(f"{view}/instances/{key}").status_code == 200)
+    assert read(viewer, f"{view}/instances/{key}")["variables"] is None
+    for path in (f"instances/{key}/variables", "instances?variable=card"):
+        response = viewer.get(f"{view}/{path}")
+        assert (*problem(response), response.json()["permission"]) == (403, "not_permitted", "variables:read")
+    response = viewer.post(f"{view}/repairs", {"action": CANCEL, "instances": [key]}, format="json")
+    assert problem(response) == (403, "not_permitted")
+
+
+def test_a_credential_has_only_the_scopes_that_it_was_given(bearer, alice, view):
+    assert problem(bearer(alice, "clusters:read", "clusters:write").get(f"{view}/stalls")) == (403, "not_permitted")
+    writer = bearer(alice, "clusters:read", "workflows:read", "workflows:write")
+    assert writer.get(f"{view}/stalls").status_code == 200
+    # A count by a variable would reveal its value.
+    body = {"action": CANCEL, "filter": {"variable": ["order = o-1"]}}
+    assert problem(writer.post(f"{view}/repairs?dry_run=true", body, format="json")) == (403, "not_permitted")
+
+
+def test_an_operator_cannot_ask(rf, alice, cluster, view):
+    request = rf.get("/operator/")
+    request.user = make_user(is_staff=True, is_superuser=True)
+    with pytest.raises(NotPermitted):
+        workflows.ask(operator_of(request), selectors.cluster(alice.actor, cluster.pk), "overview")
+
+
+def test_the_token_is_short_lived_and_opens_only_this_view(acorn, alice, charlie, cluster, view, view_engine):
+    for actor, scopes in ((alice.actor, VIEW_SCOPES), (make_person(acorn, role=Role.VIEWER).actor, {"workflows:read"})):
+        token = tokens.issue_view_token(actor, cluster.audience_id)
+        claims = jwt.decode(token, KeySet.import_key_set(tokens.public_jwks())).claims
+        assert (claims["exp"] - claims["iat"], set(claims["scope"].split())) == (60, scopes)
+        assert view_engine.request("GET", "/view/v1/stalls", token).status_code == 200
+        assert view_engine.request("GET", "/v2/topology", token).status_code == 401
+    with pytest.raises(NotFound):
+        tokens.issue_view_token(charlie.actor, cluster.audience_id)
+
+
+def test_a_question_takes_one_statement(alice, cluster, view):
+    detail = selectors.cluster(alice.actor, cluster.pk)
+    workflows.ask(alice.actor, detail, "stalls")  # the first call loads the private key
+    with CaptureQueriesContext(connection) as statements:
+        workflows.ask(alice.actor, detail, "stalls")
+    assert len(statements) == 1
+
+
+def test_each_kind_of_repair_takes_effect(client, view, view_engine, process):
+    key = view_engine.start(process)
+    view_engine.fail_job(process)
+    newer = view_engine.deploy(process)
+    wait_until(lambda: read(client, f"{view}/incidents", instance=key)["items"])
+    for action in (
+        {"type": "retry", "retries": 2},
+        {"type": "set_variables", "variables": {"note": None, "items": [{"price": 1.5}]}},
+        {"type": "move", "source": "work", "target": "check"},
+        {"type": "migrate", "definition_key": newer},
+    ):
+        assert repair(client, view, action, instances=[key])["succeeded_count"] == 1, action
+    instance = read(client, f"{view}/instances/{key}")
+    assert (instance["incident_count"], instance["version"], instance["tokens"][0]["element_id"]) == (0, 2, "check")
+    assert {"note", "items"} < {variable["name"] for variable in instance["variables"]["items"]}
+
+
+def test_a_repair_of_many_is_audited_without_content(client, bob, view, view_engine, process):
+    for _ in range(3):
+        view_engine.start(process)
+    wait_until(lambda: read(client, f"{view}/instances", process=process)["total"] == 3)
+    wanted = {"process": process, "variable": ["order = o-1"], "started_after": "2020-01-01T00:00Z"}
+    counted = client.post(f"{view}/repairs?dry_run=true", {"action": CANCEL, "filter": wanted}, format="json")
+    assert (counted.status_code, counted.json()["instance_count"], events()) == (200, 3, [])
+
+    done = repair(client, view, CANCEL, filter=wanted)
+    assert (done["succeeded_count"], done["requested_by"]) == (3, bob.user.email)
+    assert client.post(f"{view}/repairs/{done['id']}/stop").json()["id"] == done["id"]
+    summary = {"type": [None, "cancel"], "repair": [None, done["id"]], "instances": [None, 3]}
+    assert events() == [("cluster.repair_started", summary), ("cluster.repair_stopped", summary)]
+
+    again = client.post(f"{view}/repairs", {"action": CANCEL, "filter": wanted}, format="json")
+    assert (*problem(again), len(events())) == (409, "conflict", 2)
+
+
+def test_no_repair_starts_while_it_cannot_be_audited(bearer, alice, view, view_engine, process):
+    client = bearer(alice, "clusters:read", *VIEW_SCOPES)
+    key, before = view_engine.start(process), read(client, f"{view}/repairs")["total"]
+    with transaction.atomic(), connection.cursor() as cursor:
+        cursor.execute("SET TRANSACTION READ ONLY")
+        response = client.post(f"{view}/repairs", {"action": CANCEL, "instances": [key]}, format="json")
+    assert problem(response) == (503, "read_only")
+    assert view_engine.request("GET", "/view/v1/repairs").json()["total"] == before
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "status", "words"),
+    [
+        ("instances/1", None, 404, "no instance 1"),
+        ("instances/x", None, 400, "not a key"),
+        ("processes/a%3Fb%20%25%23%C3%A9", None, 404, "'a?b %#é'"),
+        ("instances?variable=%3D", None, 400, "not a condition"),
+        ("instances?started_after=2030-01-01T00:00", None, 400, "no time zone"),
+        ("instances?process=" + "x" * 200_000, None, 400, "too large"),
+        ("repairs/x/stop", {}, 400, "is a number"),
+        ("repairs/999999/stop", {}, 404, "no repair"),
+        ("repairs", {"action": CANCEL}, 400, "either"),
+        ("repairs", {"action": {"type": "explode"}, "instances": [1]}, 400, "Choose one of"),
+        ("repairs", {"action": {"type": "cancel", "target": "a"}, "instances": [1]}, 400, "target"),
+        ("repairs", {"action": CANCEL, "filter": {"process": ""}}, 400, "blank"),
+        ("repairs", {"action": CANCEL, "filter": {"proces": "a"}}, 400, "Unknown field"),
+        ("repairs", {"action": CANCEL, "instances": [1], "requested_by": "me"}, 400, "requested_by"),
+    ],
+    ids=lambda value: str(value)[:30],
+)
+def test_a_bad_request_gets_a_sentence(client, view, path, body, status, words):
+    address = f"{view}/{path}"
+    response = client.get(address) if body is None else client.post(address, body, format="json")
+    assert (response.status_code, response["Cache-Control"]) == (status, "no-store"), response.content
+    assert words in response.json()["detail"]
+    assert events() == []
+
+
+def test_an_idempotency_key_is_refused(client, view):
+    response = client.post(f"{view}/rebuild", headers={"Idempotency-Key": "k"})
+    assert (response.status_code, response.json()["field"], events()) == (400, "Idempotency-Key", [])
+
+
+def test_a_suspended_cluster_is_not_asked(client, cluster, view):
+    Cluster.objects.filter(pk=cluster.pk).update(lifecycle="suspended")
+    assert problem(client.get(f"{view}/stalls")) == (409, "engine_not_running")
+
+
+def test_an_engine_that_still_has_the_earlier_audience_is_unreachable(client, cluster, view):
+    Audience.objects.filter(pk=cluster.audience_id).update(token_version=2)
+    response = client.get(f"{view}/stalls")
+    assert problem(response) == (503, "view_unreachable")
+    assert "being revoked" in response.json()["detail"]

@@ -1,0 +1,140 @@
+"""A real engine with a view, which a test connects to one of its clusters."""
+
+import json
+import socket
+import subprocess
+import uuid
+from contextlib import contextmanager
+
+import pytest
+import requests
+from django.conf import settings
+
+from embedded.engine import provide_engine
+from embedded.home import locate
+from embedded.http_client import wait_for
+from embedded.scratch import free_port
+from provisioning.backends.engine import tls
+from provisioning.models import Cluster
+from tenants import tokens
+from tests.factories import make_audience
+from tests.provisioning.backends.tokens import Issuer
+
+HOST = "engine.flowplane.localhost"
+# An instance has a job, and waits for a message and a timer beside it.
+MODEL = """<?xml version="1.0" encoding="UTF-8"?>
+<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
+  <message id="paid" name="paid"><extensionElements><zeebe:subscription correlationKey="=order"/></extensionElements>
+  </message>
+  <process id="{process_id}" isExecutable="true">
+    <startEvent id="start"/>
+    <sequenceFlow id="flow" sourceRef="start" targetRef="work"/>
+    <serviceTask id="work"><extensionElements><zeebe:taskDefinition type="{process_id}"/></extensionElements>
+    </serviceTask>
+    <boundaryEvent id="payment" attachedToRef="work"><messageEventDefinition messageRef="paid"/></boundaryEvent>
+    <boundaryEvent id="late" attachedToRef="work">
+      <timerEventDefinition><timeDuration>P1D</timeDuration></timerEventDefinition>
+    </boundaryEvent>
+    <sequenceFlow id="next" sourceRef="work" targetRef="check"/>
+    <serviceTask id="check"><extensionElements><zeebe:taskDefinition type="check"/></extensionElements></serviceTask>
+  </process>
+  <!-- {revision} -->
+</definitions>"""
+
+
+def write_certificate(folder, host=HOST):
+    """Write a certificate of the installation's authority, and return the paths of its chain and its key."""
+    authority = tls.load_authority(settings.CA_CERT_FILE, settings.CA_KEY_FILE)
+    pair = tls.ensure_key_pair(tls.KeyPair(b"", b""), authority, [host])
+    (folder / "chain.pem").write_bytes(pair.chain)
+    (folder / "key.pem").write_bytes(pair.key)
+    return folder / "chain.pem", folder / "key.pem"
+
+
+class ViewEngine:
+    """The engine, as its own clients use it."""
+
+    def __init__(self, folder):
+        self.port, self.audience_id = free_port(), uuid.uuid4()
+        self._folder, self._issuer = folder, Issuer()
+
+    @contextmanager
+    def running(self):
+        chain, key = write_certificate(self._folder)
+        self._publish([])
+        options = {
+            "data": self._folder / "data",
+            "listen": f"127.0.0.1:{self.port}",
+            "management": f"127.0.0.1:{free_port()}",
+            "tls-certificate": chain,
+            "tls-key": key,
+            "token-keys": self._folder / "keys.json",
+            "audience": f"{self.audience_id}/1",
+        }
+        program = provide_engine(locate().cache) / "flowplane-engine"
+        with subprocess.Popen([program, *(f"--{name}={value}" for name, value in options.items())]) as process:
+            try:
+                wait_for(self._has_view, seconds=120, what="The engine's view")
+                yield self
+            finally:
+                process.terminate()
+
+    def serve(self, cluster):
+        """Make this the cluster's engine."""
+        tokens.ensure_signing_key()
+        self._publish(tokens.public_jwks()["keys"])
+        audience = make_audience(cluster.organization, id=self.audience_id)
+        Cluster.objects.filter(pk=cluster.pk).update(audience=audience, endpoint_grpc=f"{HOST}:{self.port}")
+        cluster.refresh_from_db()
+
+    def request(self, method, path, token="", **options):
+        headers = {"Authorization": f"Bearer {token or self._issuer.token(f'{self.audience_id}/1')}"}
+        with requests.Session() as session:
+            session.trust_env = False
+            address = f"https://127.0.0.1:{self.port}{path}"
+            return session.request(
+                method, address, headers=headers, verify=str(settings.CA_CERT_FILE), timeout=60, **options
+            )
+
+    def command(self, path, body=None, **options):
+        response = self.request("POST", f"/v2/{path}", json=body, **options)
+        assert response.ok, response.text
+        return response.json() if response.content else None
+
+    def deploy(self, process_id):
+        """Deploy a new version, and return its key."""
+        model = MODEL.format(process_id=process_id, revision=uuid.uuid4())
+        (deployed,) = self.command("deployments", files={"resources": ("model.bpmn", model)})["deployments"]
+        return deployed["processDefinition"]["processDefinitionKey"]
+
+    def start(self, process_id, **variables):
+        """Start an instance, and return its key."""
+        body = {"processDefinitionId": process_id, "variables": {"order": "o-1", **variables}}
+        return self.command("process-instances", body)["processInstanceKey"]
+
+    def fail_job(self, process_id):
+        """Raise an incident in the oldest instance whose job is ready."""
+        body = {"type": process_id, "worker": "packer", "timeout": 60_000, "maxJobsToActivate": 1}
+        (job,) = self.command("jobs/activation", body)["jobs"]
+        self.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": "out of boxes"})
+
+    def wait_for_view(self):
+        wait_for(self._has_view, seconds=60, what="The engine's view")
+
+    def _has_view(self):
+        with socket.socket() as probe:
+            if probe.connect_ex(("127.0.0.1", self.port)):
+                return None
+        return self.request("GET", "/view/v1/overview").json().get("view", {}).get("state") == "current" or None
+
+    def _publish(self, keys):
+        draft = self._folder / "draft.json"
+        draft.write_text(json.dumps({"keys": [*self._issuer.jwks()["keys"], *keys]}))
+        draft.replace(self._folder / "keys.json")
+
+
+@pytest.fixture(scope="module")
+def view_engine(tmp_path_factory):
+    """One engine for the tests of a file."""
+    with ViewEngine(tmp_path_factory.mktemp("engine")).running() as engine:
+        yield engine
