@@ -22,7 +22,7 @@ from playwright.sync_api import expect, sync_playwright
 
 from embedded.errors import SetupError
 from embedded.machine import prepare_machine, running
-from embedded.sample_orders import CARRIER_ERROR, PROVIDER_ERROR, SampleShop
+from embedded.sample_orders import CARRIER_ERROR, SampleShop
 from embedded.scratch import free_ports, temporary_home
 from embedded.setup import CHECKOUT
 
@@ -149,10 +149,12 @@ class BrowserUser:
         self._press("Create credential")
         return self.page.locator("#env-file").inner_text()
 
-    def connect_shop(self) -> SampleShop:
-        """Create a credential from the cluster page, and connect the sample shop with it."""
-        exports = re.findall(r"^export (\w+)='(.*)'$", self.create_credential("shop"), re.MULTILINE)
-        return SampleShop(dict(exports))
+    def connect_shop(self, cluster_id: str) -> SampleShop:
+        """Create a credential through the REST API, and connect the sample shop with it."""
+        cookies = {cookie["name"]: cookie["value"] for cookie in self.page.context.cookies()}
+        address = f"{self.public_url}/api/v1/clusters/{cluster_id}/credentials"
+        created = self.page.request.post(address, data={"name": "shop"}, headers={"X-CSRFToken": cookies["csrftoken"]})
+        return SampleShop(created.json()["env"])
 
     def overflow(self, size: tuple[int, int]) -> int:
         """Resize the viewport and return the page's horizontal overflow in pixels."""
@@ -197,19 +199,19 @@ def take_screenshots(public_url: str, folder: Path) -> None:
         ada.create_organization("Harbour Coffee")
         ada.preview_cluster("orders")
         writer.capture(ada.page, "new-cluster", DESKTOP)
-        ada.create_cluster()
+        cluster_id = ada.create_cluster()
         ada.wait_for_phase("healthy")
         overview = ada.page.url
-        ada.connect_shop().fill()
-        ada.page.goto(overview)
-        expect(ada.page.locator("#view-main")).to_contain_text(PROVIDER_ERROR)
+        ada.connect_shop(cluster_id).fill()
+        ada.page.reload()
+        expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
         writer.capture(ada.page, "cluster", DESKTOP)
         ada.page.get_by_role("link", name="Order fulfilment").click()
         writer.capture(ada.page, "process", DESKTOP)
         ada.page.locator("tr", has_text=CARRIER_ERROR).get_by_role("link").first.click()
         writer.capture(ada.page, "instance", (DESKTOP[0], 1000))
         ada.page.goto(overview)
-        expect(ada.page.locator("#view-main")).to_contain_text(PROVIDER_ERROR)
+        expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
         ada.page.emulate_media(color_scheme="dark")
         writer.capture(ada.page, "cluster-dark-phone", PHONE)
     if ada.errors:

@@ -6,20 +6,18 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from functools import wraps
 from http import HTTPStatus
 from typing import Any, TypeAlias
 from urllib.parse import quote
 from uuid import UUID
 
-from django.contrib.auth.views import redirect_to_login
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 from django.urls import reverse
 from django.utils.safestring import SafeString
 
 from common.errors import ControlPlaneError, InvalidRequest
-from console.views.common import no_store, organization_page
+from console.views.common import organization_page
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
@@ -45,12 +43,16 @@ class ViewPage:
         return "HX-Request" in self.request.headers
 
     def ask(self, *path: object, **parameters: Any) -> Json:
-        """Return the view's answer, with its times parsed. Empty parameters are left out."""
+        """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)
         given = {name: value for name, value in parameters.items() if value}
-        answer: Json = _parse_times(workflows.ask(self.actor, self.cluster, target, given))
-        self.freshness = self.freshness or answer["view"]
-        return answer
+        return self.accept(workflows.ask(self.actor, self.cluster, target, given))
+
+    def accept(self, answer: Json) -> Json:
+        """Return an answer with its times parsed, and note its age."""
+        parsed: Json = _parse_times(answer)
+        self.freshness = self.freshness or parsed["view"]
+        return parsed
 
     def ask_part(self, *path: object, **parameters: Any) -> Json:
         """Ask for a part that the page can do without. A refusal becomes the answer's `problem`."""
@@ -99,15 +101,7 @@ def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> C
                 status = HTTPStatus.OK if page.is_refresh else error.http_status
                 return page.render("problem", {"problem": error.message, "status": error.http_status}, status)
 
-        @no_store
-        @wraps(view)
-        def wrapper(request: HttpRequest, cluster_id: UUID, **arguments: Any) -> HttpResponse:
-            if not request.user.is_authenticated:
-                # Signing in keeps the next address in the session, and this one may name an instance or a variable.
-                return redirect_to_login(reverse("console:cluster", args=[cluster_id]))
-            return signed_in(request, cluster_id=cluster_id, **arguments)
-
-        return wrapper
+        return signed_in
 
     return decorate
 

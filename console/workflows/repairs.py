@@ -107,7 +107,7 @@ def _pin(wanted: InstanceFilterForm, action: str, counted_at: datetime) -> Json:
 def _count(page: ViewPage, selection: Json) -> int:
     # The count does not depend on the action, whose form is not filled in yet.
     body = {"action": {"type": "retry"}, "dry_run": True, **selection}
-    return int(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["instance_count"])
+    return int(page.accept(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body))["instance_count"])
 
 
 def _read_value(page: ViewPage, instance: Json | None) -> str:

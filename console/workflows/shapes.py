@@ -83,7 +83,8 @@ def draw_shape(shape: Json) -> Drawing:
     left = x - 38 if kind == "boundaryEvent" else x
     top = y - 22 if kind.endswith("Gateway") else y + height + 6
     usual = {"x": left, "y": top, "width": width, "height": _LINE_HEIGHT}
-    return Drawing(strokes, _write_label(shape["name"], shape["label"] or usual))
+    label = shape["label"] or usual
+    return Drawing(strokes, _write_label(shape["name"], label, is_above=label["y"] + label["height"] <= y))
 
 
 def draw_edge(edge: Json) -> Drawing:
@@ -145,11 +146,12 @@ def _draw_activity(shape: Json) -> Drawing:
     return Drawing(strokes, _wrap(shape["name"], x + width // 2, y + height // 2, width - 10, max_lines))
 
 
-def _write_label(text: str, box: Json) -> list[TextLine]:
-    """Write from the top of a label's box. The modeller has measured it in a narrower typeface."""
-    x, y, width, _ = _unpack(box)
+def _write_label(text: str, box: Json, *, is_above: bool = False) -> list[TextLine]:
+    """A label may outgrow its box, which was measured in a narrower typeface. It grows away from its shape."""
+    x, y, width, height = _unpack(box)
     lines = _split(text, max(round(width * 1.25), _LABEL_WIDTH), _MAX_LABEL_LINES)
-    return [TextLine(x + width // 2, y + 11 + index * _LINE_HEIGHT, line) for index, line in enumerate(lines)]
+    top = y + height - len(lines) * _LINE_HEIGHT if is_above else y
+    return [TextLine(x + width // 2, top + 11 + index * _LINE_HEIGHT, line) for index, line in enumerate(lines)]
 
 
 def _wrap(text: str, x: int, y: int, width: int, max_lines: int) -> list[TextLine]:

@@ -7,7 +7,22 @@ import requests
 from embedded.http_client import wait_for
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
-CONSOLE_PAGES = ()
+CONSOLE_PAGES = (
+    "overview",
+    "attention?process={process_id}",
+    "find?q={instance_key}",
+    "processes",
+    "processes/{process_id}?variable=order.customer%3D{variable}",
+    "instances?process={process_id}&variable=%3D{request_text}",
+    "instances/{instance_key}",
+    "jobs?type={job_type}&worker={worker_name}",
+    "timers?process={process_id}",
+    "subscriptions?correlation_key={correlation_key}",
+    "messages?name={message_name}",
+    "repairs",
+    "repairs/new/cancel?process={process_id}",
+    "repairs/new/set_variables?instance={instance_key}&name=order&scope_key={instance_key}",
+)
 QUESTIONS = (
     "overview",
     "stalls",
@@ -70,6 +85,8 @@ class ViewRequests:
         assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
         move = {"type": "move", "source": self._failed_element(), "target": text}
         assert self._run({"action": move, **selected})["failed_count"] == 1
+        form = self._address("repairs/new/set_variables?instance={instance_key}")
+        assert self._customer.submit(form, name=text, value=f'"{text}"')
         self._expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
         self._expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self._expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})

@@ -6,7 +6,7 @@ from itertools import accumulate, count
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.view.diagram.parts import SCOPES, Box, Diagram, list_nodes, make_edge, make_shape
+from flowplane_engine.view.diagram.parts import Box, Diagram, list_nodes, make_edge, make_shape
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
@@ -36,7 +36,7 @@ def lay_out(scope: XmlElement) -> Diagram:
     ]
     links = [(hosts.get(source, source), hosts.get(target, target), source in hosts) for _, source, target in flows]
     cells = _assign_cells([name for name in nodes if name not in hosts], links)
-    inner = {name: lay_out(nodes[name]) for name in cells if document.kind(nodes[name]) in SCOPES}
+    inner = {name: lay_out(nodes[name]) for name in cells if list_nodes(nodes[name])}
     attached = {name: [event for event, host in hosts.items() if host == name] for name in cells}
     grid = _Grid(cells, {name: _measure(nodes[name], inner.get(name), len(attached[name])) for name in cells})
 
@@ -101,7 +101,7 @@ def _measure(xml: XmlElement, inner: Diagram | None, boundary_count: int) -> Poi
     if kind.endswith(("Event", "Gateway")):
         return (_EVENT, _EVENT) if kind.endswith("Event") else (_GATEWAY, _GATEWAY)
     width, height = _ACTIVITY
-    if inner and inner.shapes:
+    if inner:
         width = max(shape.box.right for shape in inner.shapes) + 2 * _PADDING
         height = max(shape.box.bottom for shape in inner.shapes) + 2 * _PADDING
     return max(width, boundary_count * _BOUNDARY_PITCH + 8), height

@@ -1,0 +1,184 @@
+"""The view's pages, with a real engine behind them."""
+
+import re
+from html import unescape
+
+import pytest
+
+from embedded.http_client import wait_for
+from embedded.scratch import free_port
+from provisioning import services
+from provisioning.models import Cluster
+from tenants.models import AuditEvent
+from tenants.roles import Role
+from tests.console.pages import page, text_of
+from tests.factories import make_person, unique
+from tests.provisioning.rows import make_healthy
+from tests.views import MODEL, view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = pytest.mark.engine
+
+LISTS = ("overview", "attention", "processes", "instances", "jobs", "timers", "subscriptions", "messages", "repairs")
+MARKUP = "<script>alert(1)</script>"
+
+
+@pytest.fixture
+def view(orders, view_engine):
+    """The address of the cluster's view."""
+    view_engine.serve(make_healthy(orders.row))
+    return f"{page('cluster', orders.row.pk)}/view"
+
+
+@pytest.fixture
+def process(view_engine):
+    process_id = unique("orders")
+    view_engine.deploy(process_id)
+    return process_id
+
+
+@pytest.fixture
+def user(browser, alice):
+    return browser(alice)
+
+
+def wait_for_text(user, url, wanted):
+    return wait_for(lambda: text if wanted in (text := text_of(user, url)) else None, seconds=60, what=wanted)
+
+
+def keys_in(text):
+    return re.findall(r'/view/instances/(\d+)"', text)
+
+
+def repair(user, url, wanted, **fields):
+    response = user.post(url, fields)
+    assert response.status_code == 302, response.content
+    return wait_for_text(user, response["Location"], wanted)
+
+
+def test_text_from_the_view_is_escaped_and_never_cached(user, view, view_engine):
+    process_id, name = unique("orders"), MARKUP.replace("<", "&lt;")
+    model = MODEL.format(process_id=process_id, revision=1).replace("<process ", f'<process name="{name}" ')
+    model = model.replace('id="work"', f'id="work" name="{name}"')
+    view_engine.command("deployments", files={"resources": ("model.bpmn", model)})
+    key = view_engine.start(process_id, order=MARKUP, **{MARKUP: [MARKUP] * 9})
+    view_engine.command("messages/publication", {"name": MARKUP, "correlationKey": MARKUP, "timeToLive": 60_000})
+    poll = {"type": process_id, "worker": MARKUP, "timeout": 60_000, "maxJobsToActivate": 1}
+    (job,) = view_engine.command("jobs/activation", poll)["jobs"]
+    view_engine.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": MARKUP})
+    own = (f"processes/{process_id}", f"instances/{key}", f"repairs/new/move?instance={key}")
+    for path in (*LISTS[:-1], *own):
+        response = user.get(f"{view}/{path}")
+        text = response.content.decode()
+        assert (response.status_code, response["Cache-Control"]) == (200, "no-store"), path
+        assert (MARKUP in text, MARKUP in unescape(text), "As of" in text) == (False, True, True), path
+
+
+def test_a_viewer_sees_no_variables_and_no_repairs(browser, acorn, user, view, view_engine, process):
+    key = view_engine.start(process, iban="DE-secret")
+    view_engine.fail_job(process)
+    viewer = browser(make_person(acorn, role=Role.VIEWER))
+    for path in ("overview", "attention", "instances", f"processes/{process}", f"instances/{key}"):
+        assert "repairs/new" in text_of(user, f"{view}/{path}")
+        assert not re.search('repairs/new|DE-secret|name="variable"', text_of(viewer, f"{view}/{path}")), path
+    assert "DE-secret" in text_of(user, f"{view}/instances/{key}")
+    assert keys_in(text_of(viewer, f"{view}/instances?variable=iban")) == []
+    for path in (f"new/cancel?instance={key}", "1/stop"):
+        assert viewer.post(f"{view}/repairs/{path}").status_code == 403
+
+
+def test_the_filter_narrows_the_list_and_survives_paging(user, view, view_engine, process):
+    keys = [view_engine.start(process, customer={"number": number}) for number in range(52)]
+    view_engine.fail_job(process)
+    url = f"{view}/processes/{process}"
+    assert keys_in(text_of(user, f"{url}?state=incident")) == keys[:1]
+    assert keys_in(text_of(user, f"{url}?variable=customer.number>6&variable=customer.number<8")) == [keys[7]]
+    assert keys_in(text_of(user, f"{url}?element=check")) == keys_in(text_of(user, f"{url}?started=over-day")) == []
+    first = text_of(user, f"{url}?variable=customer.number>0")
+    following = unescape(re.search(r'id="next-page" href="([^"#]+)', first)[1])
+    assert keys_in(first) + keys_in(text_of(user, url + following)) == keys[:0:-1]
+
+
+@pytest.mark.parametrize(
+    ("path", "status", "sentence"),
+    [
+        ("instances?variable==", 200, "is not a condition such as"),
+        ("instances?state=asleep", 200, "The filter “state” is not valid"),
+        ("messages?cursor=x", 200, "The cursor is not valid"),
+        ("instances/7", 404, "The view has no instance 7"),
+        ("processes/a/b", 404, "The view has no process"),
+        ("repairs/new/cancel?instance=", 400, "not a number"),
+        ("repairs/new/cancel?state=ended", 400, "Only open instances"),
+        ("repairs/new/cancel?started=never", 400, "The filter “started” is not valid"),
+        ("repairs/new/move", 400, "Filter the instances by their process"),
+        ("repairs/new/polish", 404, "no such kind of repair"),
+    ],
+)
+def test_bad_input_is_explained(user, view, path, status, sentence):
+    response = user.get(f"{view}/{path}")
+    assert (response.status_code, sentence in response.content.decode()) == (status, True)
+
+
+def test_a_variable_is_changed_from_its_present_value(user, view, view_engine, process):
+    key = view_engine.start(process)
+    url = unescape(re.search(r'id="change-1" href="([^"]+)', text_of(user, f"{view}/instances/{key}"))[1])
+    assert user.get(url).context["form"]["value"].value() == '"o-1"'
+    for value, sentence in (("o-2", "double quotes"), ("NaN", "as JSON"), ("0.12345678901234567891", "more digits")):
+        response = user.post(url, {"name": "order", "value": value})
+        assert (response.status_code, sentence in response.content.decode()) == (422, True)
+    assert "<code>false</code>" in repair(user, url, "has succeeded", name="order", value="false", scope_key=key)
+
+
+def test_an_instance_is_moved_and_then_cancelled(user, view, view_engine, process):
+    key = view_engine.start(process)
+    url = f"{view}/repairs/new/{{}}?instance={key}"
+    assert "check: 1 open" in repair(user, url.format("move"), "The move has succeeded", source="work", target="check")
+    assert ">Cancelled<" in repair(user, url.format("cancel"), "The cancellation has succeeded")
+    assert "This instance has ended" in text_of(user, url.format("cancel"))
+
+
+def test_a_filters_repair_takes_only_the_instances_that_were_counted(user, view, view_engine, process):
+    for _ in range(2):
+        view_engine.start(process)
+    url = f"{view}/repairs/new/cancel?process={process}"
+    confirmation = wait_for_text(user, url, "Cancel 2 instances")
+    later = view_engine.start(process)
+    counted_at = re.search(r'name="counted_at" value="([^"]+)', confirmation)[1]
+    assert "Cancellation of 2 instances" in repair(user, url, ">Done<", counted_at=counted_at)
+    assert keys_in(text_of(user, f"{view}/instances?process={process}")) == [later]
+
+
+def test_a_repair_lists_its_failures_with_their_reasons(user, view, view_engine, process):
+    key = view_engine.start(process)
+    target = view_engine.deploy(process)
+    url = f"{view}/repairs/new/migrate?process={process}"
+    text = repair(user, url, "Done, with failures", definition_key=target, elements="work = nowhere")
+    assert keys_in(text) == [key]
+    assert "has no counterpart" in text
+
+
+def test_stop_reaches_the_view(alice, user, view, view_engine, process):
+    view_engine.start(process)
+    view_engine.fail_job(process)
+    progress = user.post(f"{view}/repairs/new/retry?process={process}")["Location"]
+    assert "Stop repair" not in repair(user, f"{progress}/stop", "1 of 1 is finished")
+    assert AuditEvent.objects.for_organization(alice.organization.pk).filter(action="cluster.repair_stopped").exists()
+
+
+def test_pages_explain_an_engine_that_is_down_or_suspended(user, alice, view, orders):
+    refresh = {"HX-Request": "true"}
+    Cluster.objects.filter(pk=orders.row.pk).update(endpoint_grpc=f"localhost:{free_port()}")
+    assert "view-figures" in text_of(user, page("cluster", orders.row.pk))
+    assert "cannot reach" in text_of(user, f"{view}/overview")
+    assert {user.get(f"{view}/{path}").status_code for path in LISTS[1:]} == {503}
+    assert "Not updated" in user.get(f"{view}/instances/1", headers=refresh).content.decode()
+    services.suspend_cluster(actor=alice.actor, cluster_id=orders.row.pk)
+    assert "suspended" in text_of(user, f"{view}/overview")
+
+
+def test_the_finder_opens_an_instance_below_the_private_prefix(user, view, orders):
+    key = "2251799813685398"
+    assert f'action="{view}/find"' in text_of(user, page("cluster", orders.row.pk))
+    response = user.get(f"{view}/find", {"q": key, "cluster": orders.row.pk, "open": "first"})
+    assert response["Location"] == f"{view}/instances/{key}"

@@ -1,0 +1,149 @@
+"""An operator's path through the view's pages in a real browser: from the overview to a repaired instance."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
+from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
+from tests.e2e.page_checks import PageChecker
+
+pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
+
+REFRESH = """(id) => {
+  const poller = document.getElementById(id);
+  return htmx.ajax("GET", poller.getAttribute("hx-get"), { source: poller });
+}"""
+PLACES = "[...document.querySelectorAll('.band, #live-history')].map((part) => part.getBoundingClientRect().toJSON())"
+
+
+@pytest.mark.timeout(900)
+def test_from_the_overview_to_a_repaired_instance(stack):
+    with browser() as context:
+        ada = BrowserUser(context.pages[0], stack.public_url)
+        page, checker = ada.page, PageChecker(ada)
+        ada.sign_up()
+        ada.read_mail()
+        ada.confirm()
+        ada.create_organization("Harbour Coffee")
+        ada.preview_cluster("orders")
+        cluster_id = ada.create_cluster()
+        cluster = f"/clusters/{cluster_id}"
+        ada.wait_for_phase("healthy")
+        expect(page.locator("#view-main")).to_contain_text("No process is deployed yet")
+        shop = ada.connect_shop(cluster_id)
+        assert_overview_fills_without_moving(ada, shop, cluster)
+        checker.check()
+        retry_a_stall(page, checker)
+        ada.open(f"{cluster}/view/processes")
+        checker.check()
+        key = find_instance_in_picture(page, checker)
+        retry_and_migrate(page, checker, shop)
+        set_missing_variable(ada, checker, shop, cluster)
+        page.keyboard.press("Control+k")
+        page.keyboard.type(key)
+        page.keyboard.press("Enter")
+        expect(page.locator("#instance-key")).to_have_text(key)
+        for path in ("attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"):
+            ada.open(f"{cluster}/view/{path}")
+            expect(page.locator("tbody tr").first).to_be_visible()
+            checker.check()
+        assert ada.errors == []
+        ada.open(f"{cluster}/view/instances/1")
+        checker.check()
+        assert checker.findings == []
+
+
+def assert_overview_fills_without_moving(ada, shop, cluster):
+    page = ada.page
+    ada.open(cluster)
+
+    def measure():
+        return [(ada.overflow(size), page.evaluate(PLACES)) for size in (PHONE, DESKTOP)]
+
+    expect(page.locator("#view-main")).to_contain_text("No process is deployed yet")
+    empty = measure()
+    shop.fill()
+    expect(page.locator("#figure-incidents strong")).to_have_text("6")
+    expect(page.locator("#view-figures")).to_contain_text("As of")
+    assert measure() == empty
+
+
+def retry_a_stall(page, checker):
+    page.locator("tr", has_text=PROVIDER_ERROR).get_by_role("link", name="Retry 4").press("Enter")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Retry 4 instances")
+    checker.check()
+    page.get_by_role("button", name="Retry 4 instances").press("Enter")
+    expect(page.locator("#repair-state")).to_have_text("Done")
+    expect(page.locator("#outcome-succeeded")).to_have_text("Succeeded 4")
+    checker.check()
+
+
+def find_instance_in_picture(page, checker):
+    page.get_by_role("link", name="Order fulfilment").click()
+    step = page.get_by_role("link", name="Issue the invoice: 2 open, 2 incidents")
+    step.focus()
+    refresh(page, "#picture")
+    expect(step).to_be_focused()
+    page.keyboard.press("Enter")
+    expect(page.locator("tbody tr")).to_have_count(2)
+    checker.check()
+    page.get_by_label("Variable").fill("order.id = 10467")
+    page.keyboard.press("Enter")
+    expect(page.locator("tbody tr")).to_have_count(1)
+    page.locator("tbody a").click()
+    expect(page.locator("#instance-problems")).to_contain_text(CARRIER_ERROR)
+    expect(page.locator("#picture .taken")).to_have_count(4)
+    return page.locator("#instance-key").inner_text()
+
+
+def retry_and_migrate(page, checker, shop):
+    page.locator("#variables summary").click()
+    page.evaluate("getSelection().selectAllChildren(document.querySelector('.message'))")
+    refresh(page, "#timeline")
+    expect(page.locator("#variables pre")).to_be_visible()
+    assert CARRIER_ERROR in page.evaluate("getSelection().toString()")
+    checker.check()
+    page.get_by_role("button", name="Retry", exact=True).click()
+    expect(page.locator("#instance-repair")).to_have_text("The retry has succeeded.")
+    expect(page.locator("#instance-state")).to_have_text("Running")
+
+    shop.deploy((MODELS / "order_fulfilment.bpmn").read_bytes().replace(b"Issue the invoice", b"Send the invoice"))
+    page.locator("#more").click()
+    page.get_by_role("link", name="Migrate to another version").click()
+    checker.check()
+    page.get_by_role("button", name="Migrate this instance").click()
+    expect(page.locator("#instance-repair")).to_have_text("The migration has succeeded.")
+    expect(page.locator("#instance-origin")).to_contain_text("version 2")
+
+
+def set_missing_variable(ada, checker, shop, cluster):
+    page = ada.page
+    shop.deploy(WITHOUT_LAYOUT)
+    ada.open(f"{cluster}/view/instances/{shop.start('labels')}")
+    page.get_by_label("postcode").fill('"20457"')
+    page.get_by_role("heading", level=1).click()
+    refresh(page, "#timeline")
+    checker.check()
+    page.get_by_role("button", name="Set and retry").click()
+    expect(page.locator("#instance-repair")).to_have_text("The retry has succeeded.")
+    expect(page.locator("#variables")).to_contain_text(re.compile(r'postcode\s+"20457"'))
+
+
+def refresh(page, part):
+    """Wait until a refresh has replaced this part."""
+    before = page.locator(part).element_handle()
+    page.evaluate(REFRESH, "view-age")
+    page.wait_for_function("(part) => !part.isConnected", arg=before)
+
+
+WITHOUT_LAYOUT = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
+  <process id="labels" isExecutable="true">
+    <startEvent id="start"/>
+    <sequenceFlow id="flow" sourceRef="start" targetRef="print"/>
+    <serviceTask id="print"><extensionElements><zeebe:taskDefinition type="=postcode"/></extensionElements>
+    </serviceTask>
+  </process>
+</definitions>"""
