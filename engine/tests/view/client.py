@@ -1,0 +1,32 @@
+"""Asks the view of a running node."""
+
+import psutil
+from tests.cluster.client import wait_until
+from tests.rest.client import Rest, result_of
+
+
+class ViewClient(Rest):
+    """Commands go to the REST interface, and questions to the view."""
+
+    def request(self, method, path, *, json=None, token=None, **parameters):
+        url = self.http.base_url.copy_with(path=f"/view/v1/{path}")
+        headers = {"authorization": f"Bearer {token}"} if token else {}
+        return self.http.request(method, url, params=parameters, json=json, headers=headers)
+
+    def ask(self, path, **parameters):
+        """Return an answer that shows everything that the view's node had before."""
+        wait_until(lambda: self._ask_once("repairs"))
+        return wait_until(lambda: self._ask_once(path, **parameters))
+
+    def keys(self, path="instances", **parameters):
+        return [item["key"] for item in self.ask(path, **parameters)["items"]]
+
+    def _ask_once(self, path, **parameters):
+        response = self.request("GET", path, **parameters)
+        return response.status_code != 503 and result_of(response)["view"]["age_ms"] == 0 and response.json()
+
+
+def find_view(node):
+    """Return a node's view process, or None."""
+    children = psutil.Process(node.process.pid).children()
+    return next((it for it in children if "flowplane_engine.view" in it.cmdline()), None)
