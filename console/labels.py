@@ -188,6 +188,11 @@ def waits_for_maintenance(operation: OperationDetail) -> bool:
     return operation.is_open and operation.error_code == InMaintenance.code
 
 
+def release_direction(row: Any) -> str:
+    """Return what a cluster is doing that moves from its previous release to its desired one."""
+    return "downgrading" if version_order(row.release_id) < version_order(row.previous_release_id) else "upgrading"
+
+
 def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
     """Return the title of the operation that follows a cancelled rollout, or "" for any other.
 

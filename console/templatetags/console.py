@@ -34,6 +34,7 @@ from console.labels import (
     label_for,
     rollback_title,
     title_of,
+    release_direction,
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
@@ -46,6 +47,7 @@ from tenants.actor import Actor
 register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
+register.filter(release_direction)
 register.filter("audited", audited_changes_of)
 register.filter("audit_sentence", sentence_for)
 register.filter("figures", figures_of)

@@ -118,8 +118,7 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
 class ChoicePage(ChangePage):
     """A change page with options to choose from, and a message for when there are none.
 
-    `return_to` is the cluster's page that it leads back to. `looks_like` names another page that shows the same current
-    value.
+    `return_to` is the cluster's page that it leads back to.
     """
 
     form: type[ChoiceForm] = ChoiceForm
@@ -127,7 +126,6 @@ class ChoicePage(ChangePage):
     empty_message: str = ""
     initial: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
     return_to: str = "console:cluster"
-    looks_like: str = ""
 
 
 def _sizes(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
@@ -169,7 +167,6 @@ CHOICES = {
         Change.DOWNGRADE, services.downgrade_cluster,
         form=DowngradeForm, choices=lambda detail: [(version, version) for version in detail.downgrades],
         empty_message="No earlier release on this cluster’s channel can read its data.",
-        looks_like="upgrade",
     ),
     "archive": ChoicePage(
         "Point-in-time recovery", "Save setting",
@@ -209,7 +206,7 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             # The overview shows an operation's progress.
             return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    context = {"cluster": detail, "choice": choice, "name": choice.looks_like or choice_name, "form": form}
+    context = {"cluster": detail, "choice": choice, "form": form}
     context |= _preview_context(choice, actor, cluster_id, form)
     return render(request, "console/cluster_choice.html", context, status=status_of(form))
 

@@ -89,6 +89,7 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
     assert page("cluster_suspend", healthy.pk) not in text
     assert f"{CURRENT_RELEASE} → {LATER_RELEASE}" in text_of(session, page("operation", upgrade.pk))
+    assert f"upgrading from {CURRENT_RELEASE}" in text_of(session, page("cluster", healthy.pk))
 
 
 def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, healthy) -> None:
@@ -104,6 +105,7 @@ def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, 
     downgrade = operations(alice).latest("created_at")
     assert downgrade.kind == OperationKind.DOWNGRADE
     assert f"{CURRENT_RELEASE} → {PREVIOUS_RELEASE}" in text_of(session, page("operation", downgrade.pk))
+    assert f"downgrading from {CURRENT_RELEASE}" in text_of(session, page("cluster", healthy.pk))
 
 
 def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:
