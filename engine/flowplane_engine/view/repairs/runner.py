@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 # The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
 _TABLES: Final = """
-CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type, action, requested_by, created_at,
-    stopped_at);
-CREATE TABLE IF NOT EXISTS repair_items (repair, instance, state, changed_at, last_key, message,
-    PRIMARY KEY (repair, instance));
+CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
+    created_at INT, stopped_at INT);
+CREATE TABLE IF NOT EXISTS repair_items (repair INT, instance INT, state TEXT, changed_at INT, last_key INT,
+    message TEXT, PRIMARY KEY (repair, instance));
 CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
 """
 _ITEMS: Final = """

@@ -24,9 +24,7 @@ _READY: Final = """
 SELECT w.name, s.process_id, s.element_id, min(w.since) FROM (
     SELECT name, step, min(since) AS since FROM waits WHERE kind = 'job' AND +state = 'ready' GROUP BY name, state, step
 ) w CROSS JOIN steps s ON s.id = w.step WHERE s.role = 'job' GROUP BY 1, 2, 3"""
-_TOKENS: Final = """
-SELECT owner AS token, instance, since FROM waits
-WHERE kind = 'job' AND name = ? AND state = 'ready' AND step IN {steps}"""
+_IS_READY: Final = "kind = 'job' AND name = ? AND state = 'ready' AND step IN {steps}"
 _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state = 'activated' AND due > ? LIMIT 1"
 
 
@@ -43,7 +41,7 @@ def find_missing_workers(database: sqlite3.Connection, now: int, paces: Paces) -
         pace = paces.find(place, now)
         is_job_late = pace is not None and since < pace.find_cutoff(now, pace.limit)
         if is_job_late or (_is_absence_unusual(periods, now) if periods else now - since > _FIRST_WORKER_MS):
-            tokens = Tokens(_TOKENS.format(steps=place.step_list), (job_type,))
+            tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)
             last = f"for {describe_duration(now - periods[-1][1])}" if periods else "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."

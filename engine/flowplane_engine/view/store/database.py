@@ -16,35 +16,42 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+# Every column has a type. Without one, SQLite uses no index to compare it with a key.
 _TABLES: Final = {
     # The last record that is stored, and its checksum, which is 0 after a snapshot.
-    "partitions": "(id INTEGER PRIMARY KEY, position, checksum)",
-    "definitions": "(key INTEGER PRIMARY KEY, process_id, version, name, deployed_at, first_step, xml)",
+    "partitions": "(id INTEGER PRIMARY KEY, position INT, checksum INT)",
+    "definitions": """(key INTEGER PRIMARY KEY, process_id TEXT, version INT, name TEXT, deployed_at INT,
+        first_step INT, xml BLOB)""",
     # An element of one definition. Its id is the definition's `first_step` plus the element's index in the log.
-    "steps": "(id INTEGER PRIMARY KEY, definition, process_id, element_id, name, kind, role, incoming_flows)",
-    # `is_partial`: some of its past was no longer in the log.
-    "instances": """(key INTEGER PRIMARY KEY, definition, process_id, state, started_at, ended_at, caller, root,
-        is_partial)""",
+    "steps": """(id INTEGER PRIMARY KEY, definition INT, process_id TEXT, element_id TEXT, name TEXT, kind TEXT,
+        role TEXT, incoming_flows TEXT)""",
+    # `caller` is a call activity. `is_partial`: some of its past was no longer in the log.
+    "instances": """(key INTEGER PRIMARY KEY, definition INT, process_id TEXT, state TEXT, started_at INT,
+        ended_at INT, caller INT, root INT, is_partial INT)""",
     # An element instance, including the process instance itself. `waiting_since` is null during an incident, and
     # begins again after it. `flows` has a bit for each incoming flow that a token has taken.
-    "elements": """(key INTEGER PRIMARY KEY, instance, parent, step, state, started_at, ended_at, waiting_since, flows,
-        worker, attempts DEFAULT 0, failure)""",
-    "variables": "(instance, scope, name, changed_at, size, value, PRIMARY KEY (instance, scope, name))",
+    "elements": """(key INTEGER PRIMARY KEY, instance INT, parent INT, step INT, state TEXT, started_at INT,
+        ended_at INT, waiting_since INT, flows INT, worker TEXT, attempts INT DEFAULT 0, failure TEXT)""",
+    "variables": """(instance INT, scope INT, name TEXT, changed_at INT, size INT, value TEXT,
+        PRIMARY KEY (instance, scope, name))""",
     # Open jobs, timers and subscriptions. `step` is the element that they belong to, such as a boundary event. The
     # owner of a start event's wait is its definition.
-    "waits": """(key INTEGER PRIMARY KEY, kind, owner, instance, step, name, correlation_key, since, due, state,
-        retries)""",
-    "incidents": "(key INTEGER PRIMARY KEY, owner, instance, step, reason, raised_at, ended_at, message)",
-    "messages": "(key INTEGER PRIMARY KEY, name, correlation_key, state, published_at, expires_at, ended_at)",
+    "waits": """(key INTEGER PRIMARY KEY, kind TEXT, owner INT, instance INT, step INT, name TEXT,
+        correlation_key TEXT, since INT, due INT, state TEXT, retries INT)""",
+    "incidents": """(key INTEGER PRIMARY KEY, owner INT, instance INT, step INT, reason TEXT, raised_at INT,
+        ended_at INT, message TEXT)""",
+    "messages": """(key INTEGER PRIMARY KEY, name TEXT, correlation_key TEXT, state TEXT, published_at INT,
+        expires_at INT, ended_at INT)""",
     # The names and correlation keys that an instance has waited for, or that have started one.
-    "topics": "(name, correlation_key, seen_at, PRIMARY KEY (name, correlation_key)) WITHOUT ROWID",
-    "workers": "(job_type, name, seen_at, PRIMARY KEY (job_type, name)) WITHOUT ROWID",
+    "topics": "(name TEXT, correlation_key TEXT, seen_at INT, PRIMARY KEY (name, correlation_key)) WITHOUT ROWID",
+    "workers": "(job_type TEXT, name TEXT, seen_at INT, PRIMARY KEY (job_type, name)) WITHOUT ROWID",
     # The periods in which a job type had any worker.
-    "presence": "(job_type, since, until, PRIMARY KEY (job_type, since)) WITHOUT ROWID",
-    "activity": """(minute, process_id, started, ended, raised, resolved, PRIMARY KEY (minute, process_id))
-        WITHOUT ROWID""",
+    "presence": "(job_type TEXT, since INT, until INT, PRIMARY KEY (job_type, since)) WITHOUT ROWID",
+    "activity": """(minute INT, process_id TEXT, started INT, ended INT, raised INT, resolved INT,
+        PRIMARY KEY (minute, process_id)) WITHOUT ROWID""",
     # The waits at a step that ended in one minute, or later on in one hour: the longest, and their logarithms' sum.
-    "pace": """(step, slot, count, log_sum, longest, longest_ended_at, PRIMARY KEY (step, slot)) WITHOUT ROWID""",
+    "pace": """(step INT, slot INT, count INT, log_sum REAL, longest INT, longest_ended_at INT,
+        PRIMARY KEY (step, slot)) WITHOUT ROWID""",
 }
 # The start of a variable's value that an index holds.
 INDEXED_VALUE: Final = "substr(value, 1, 40)"
@@ -61,11 +68,12 @@ _INDEXES: Final = {
     "variables_by_value": f"variables (name, {INDEXED_VALUE}, instance)",
     "waits_by_owner": "waits (owner)",
     "waits_by_kind": "waits (kind)",
-    "waits_by_name": "waits (kind, name, state, step, since)",
-    "timers_by_due": "waits (due) WHERE kind = 'timer'",
+    "waits_by_name": "waits (kind, name, state, step, since, instance)",
+    "timers_by_due": "waits (kind, due) WHERE kind = 'timer'",
     "incidents_by_instance": "incidents (instance)",
     "open_incidents": "incidents (owner) WHERE ended_at IS NULL",
     "open_incidents_by_time": "incidents (raised_at) WHERE ended_at IS NULL",
+    "open_incidents_by_step": "incidents (step, reason, raised_at, instance, ended_at) WHERE ended_at IS NULL",
     "messages_by_name": "messages (name, state, published_at)",
     "messages_by_state": "messages (state, published_at)",
     "topics_by_time": "topics (seen_at)",
