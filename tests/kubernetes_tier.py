@@ -28,6 +28,7 @@ COVERED = (
     *("engine/Containerfile", "engine/Containerfile.dockerignore", "engine/pyproject.toml"),
     *(f"engine/flowplane_engine/{name}.py" for name in ("__init__", "__main__", "children", "files")),
     *(f"engine/flowplane_engine/{name}" for name in ("backup", "gateway", "log", "node", "rpc")),
+    "engine/flowplane_engine/view/__main__.py",
 )
 
 

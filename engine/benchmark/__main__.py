@@ -166,8 +166,6 @@ def main() -> None:
     if unknown := set(parts) - set(PARTS):
         parser.error(f"There is no part {', '.join(sorted(unknown))}. There are {', '.join(PARTS)}.")
     program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
-    # `benchmark.view` measures what a view adds.
-    program += ["--view", "no"]
     load = os.getloadavg()[0]
     figures: list[Figure] = []
     for part in parts:

@@ -197,9 +197,13 @@ class Stack:
         pids = []
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                cmdline = (entry / "cmdline").read_bytes()
+                arguments = (entry / "cmdline").read_bytes().split(b"\0")
                 folder = str((entry / "cwd").readlink())
-                if b"flowplane_engine" in cmdline and folder.startswith(str(self.home.region)) and cluster_id in folder:
+                if (
+                    b"flowplane_engine" in arguments
+                    and folder.startswith(str(self.home.region))
+                    and cluster_id in folder
+                ):
                     pids.append(int(entry.name))
         return pids
 

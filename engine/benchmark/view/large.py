@@ -59,7 +59,7 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
             database, Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
         )
         view = View(database, follower, StallFinder(database), RepairRunner(database, follower, _send_nothing))
-        stalls_ms = _time(view, "stalls")
+        stalls_ms, stuck_ms = _time(view, "stalls"), _time(view, "instances?state=stuck")
         stuck = json.loads(answer(view, Question("GET", "stalls", b"", None)).body)["stuck_count"]
         pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}
         megabytes = measure_bytes(database)[0] / 1e6
@@ -68,10 +68,11 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
         f"the slowest of {len(pages)} lists, `{slowest}`; the others {min(pages.values()):.0f} to "
         f"{sorted(pages.values())[-2]:.0f} ms; median of {REPEATS}; a file of {megabytes:,.0f} MB"
     )
+    both = f"{stuck:,} are stuck; the stalls take {stalls_ms:.0f} ms, and a page of their instances {stuck_ms:.0f} ms"
     return [
         Figure(f"list page at {SAMPLE * COPIES:,} instances", pages[slowest], 50, "ms", method),
         Figure(
-            f"all stalls at {SAMPLE * COPIES // OPEN_SHARE:,} open", stalls_ms / 1000, 0.5, "s", f"{stuck:,} are stuck"
+            f"all that is stuck at {SAMPLE * COPIES // OPEN_SHARE:,} open", max(stalls_ms, stuck_ms), 500, "ms", both
         ),
     ]
 

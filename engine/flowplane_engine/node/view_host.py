@@ -39,6 +39,8 @@ _ANSWER_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
+# A timeout is an OSError.
+_NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
 
 class ViewHost:
@@ -78,7 +80,7 @@ class ViewHost:
             raise HttpError(HTTPStatus.NOT_IMPLEMENTED, "This engine runs without a view (--view no).")
         try:
             return await self._send(question)
-        except (NotLeader, Unavailable, ChannelClosed, TimeoutError):
+        except _NO_ANSWER:
             where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
             detail = f"The view{where} does not answer now. The engine is not affected. Try again soon."
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
@@ -115,7 +117,7 @@ class ViewHost:
         assert not isinstance(request, Progress)
         try:
             return protocol.encode(await self._send(request))
-        except (Unavailable, ChannelClosed, TimeoutError):
+        except _NO_ANSWER:
             detail = "The view does not answer now. The engine is not affected. Try again soon."
             return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE"))
 
@@ -128,7 +130,7 @@ class ViewHost:
         while True:
             await asyncio.sleep(protocol.SIGHTING_SECONDS)
             if workers := self.sightings.take():
-                with suppress(NotLeader, Unavailable, ChannelClosed, TimeoutError):
+                with suppress(*_NO_ANSWER):
                     await self._send(Sightings(workers))
 
     def _describe_progress(self) -> Progress:

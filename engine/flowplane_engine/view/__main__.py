@@ -14,12 +14,11 @@ from typing import Final
 
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.process import ViewProcess
-from flowplane_engine.view.store.database import open_database
+from flowplane_engine.view.store.database import is_damage, open_database
 
 logger = logging.getLogger("flowplane_engine.view")
 
 _NICENESS: Final = 5
-_DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB")
 
 
 def main() -> None:
@@ -35,7 +34,7 @@ def main() -> None:
     except Exception as error:  # noqa: BLE001 - a traceback may show workflow data
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))
-        if name.startswith(_DAMAGE):
+        if is_damage(error):
             shutil.rmtree(folder, ignore_errors=True)
         sys.exit(1)
 

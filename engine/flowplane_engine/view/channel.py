@@ -31,6 +31,7 @@ class Channel:
 
     Attributes:
         receiving: ends when the other end is closed.
+        failure: what `reply` has raised. It closes the channel.
     """
 
     def __init__(
@@ -42,6 +43,7 @@ class Channel:
         self._numbers = count(1)
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
         self._replying = BackgroundTasks()
+        self.failure: Exception | None = None
         self.receiving = asyncio.create_task(self._receive())
 
     @classmethod
@@ -92,4 +94,5 @@ class Channel:
             self._send(number, await self._reply(content), is_reply=True)
         except Exception as error:  # noqa: BLE001 - its message may hold workflow data
             logger.error("view_request_failed reason=%s", describe_failure(error))
+            self.failure = error
             self.receiving.cancel()

@@ -44,6 +44,8 @@ class ViewProcess:
             self._channel = channel
             tasks = channel.receiving, asyncio.create_task(self._work())
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            if channel.failure is not None:
+                raise channel.failure
             done.pop().result()
 
     async def _work(self) -> None:

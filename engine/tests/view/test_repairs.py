@@ -94,6 +94,12 @@ def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name)
     assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, 99_000)
 
 
+def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(client):
+    endless = begin(client, {"type": "cancel"}, instances=list(range(2**52, 2**52 + 99_000)))
+    result_of(client.request("POST", "rebuild"))
+    wait_until(lambda: client.ask(f"repairs/{endless}")["state"] == "stopped")
+
+
 @pytest.mark.parametrize(
     ("body", "status", "text"),
     [

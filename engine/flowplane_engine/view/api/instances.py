@@ -63,7 +63,8 @@ def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[st
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
     subsets: list[tuple[str, list[Any], str]] = []
     if wanted.state == "incident":
-        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], ""))
+        test = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
+        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], test))
     if wanted.element:
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         own = "SELECT 1 FROM elements INDEXED BY elements_by_instance WHERE instance = instances.key"

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json
 
 # Counting further would take longer than finding the page.
-MAX_TOTAL: Final = 10_000
+MAX_TOTAL: Final = 1000
 # Where a row is in the model. It needs the tables `steps s` and `definitions d`.
 PLACE: Final = "s.process_id, d.name AS process_name, d.version, s.element_id, s.name AS element_name"
 JOIN_PLACE: Final = "CROSS JOIN steps s ON s.id = {step} CROSS JOIN definitions d ON d.key = s.definition"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import sqlite3
 import time
 from contextlib import contextmanager
@@ -11,9 +12,11 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
+from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.api import instance, instances, overview, processes, repairs, waits
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
+from flowplane_engine.view.store.database import is_damage
 from flowplane_engine.view.times import to_datetime
 
 if TYPE_CHECKING:
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.api.request import Routes, View
     from flowplane_engine.view.protocol import Question
+
+logger = logging.getLogger(__name__)
 
 ROUTES: Final[Routes] = {
     **overview.ROUTES,
@@ -59,6 +64,12 @@ def answer(view: View, question: Question) -> Answer:
             raise Refused("The answer would be too large. Ask for fewer items with limit.")
     except Refused as refusal:
         return Answer(refusal.status, detail=str(refusal), title=refusal.title)
+    except Exception as error:
+        if is_damage(error):
+            raise
+        logger.error("view_question_failed reason=%s", describe_failure(error))
+        detail = "The view has failed unexpectedly. The engine is not affected."
+        return Answer(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
     return Answer(HTTPStatus.OK, body)
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.view.repairs.actions import AnyAction, NothingToDo, RepairFailed, Retry
-from flowplane_engine.view.store.database import transaction
+from flowplane_engine.view.store.database import count_rebuilds, transaction
 from flowplane_engine.view.store.retention import TROUBLED_MS
 from flowplane_engine.view.times import SECOND
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 # The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
-    created_at INT, stopped_at INT);
+    created_at INT, stopped_at INT, rebuilds INT);
 CREATE TABLE IF NOT EXISTS repair_items (repair INT, instance INT, state TEXT, changed_at INT, last_key INT,
     message TEXT, PRIMARY KEY (repair, instance));
 CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
@@ -34,6 +34,9 @@ WHERE state = ? ORDER BY repair DESC, rowid DESC LIMIT ?"""
 _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
+_OUTDATED: Final = """
+SELECT id FROM repairs WHERE rebuilds != ?
+    AND EXISTS (SELECT 1 FROM repair_items WHERE state = 'pending' AND repair = id)"""
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
@@ -59,8 +62,8 @@ class RepairRunner:
         """Store a repair and return its id."""
         now, kind = self._follower.progress.now, action.__struct_config__.tag
         with transaction(self._database):
-            values = kind, msgspec.json.encode(action), requested_by, now
-            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL)", values).lastrowid
+            values = kind, msgspec.json.encode(action), requested_by, now, count_rebuilds(self._database)
+            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
             # They are taken from the end.
             items = ((repair, instance, now) for instance in reversed(instances))
             self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
@@ -87,6 +90,7 @@ class RepairRunner:
         """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
         while True:
             self._has_work.clear()
+            self._stop_outdated()
             sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
             pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
             if not sent and not pending:
@@ -101,6 +105,11 @@ class RepairRunner:
                     plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
                 await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
             await asyncio.sleep(_PAUSE_SECONDS)
+
+    def _stop_outdated(self) -> None:
+        """After a restore, a key may belong to another instance."""
+        for (repair,) in self._database.execute(_OUTDATED, (count_rebuilds(self._database),)).fetchall():
+            self.stop(repair)
 
     def _read_action(self, repair: int) -> AnyAction:
         (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()

@@ -115,12 +115,23 @@ def transaction(database: sqlite3.Connection) -> Iterator[None]:
 def clear_tables(database: sqlite3.Connection) -> None:
     """Forget everything that came from the log, and give the space back."""
     with transaction(database):
+        database.execute(f"PRAGMA user_version = {count_rebuilds(database) + 1}")
         for name, columns in _TABLES.items():
             database.execute(f"DROP TABLE IF EXISTS {name}")
             database.execute(f"CREATE TABLE {name} {columns}")
         for name, columns in _INDEXES.items():
             database.execute(f"CREATE INDEX {name} ON {columns}")
     shrink_file(database)
+
+
+def count_rebuilds(database: sqlite3.Connection) -> int:
+    """Return how often the tables were cleared."""
+    return int(database.execute("PRAGMA user_version").fetchone()[0])
+
+
+def is_damage(error: Exception) -> bool:
+    """Return whether an error says that the file is damaged."""
+    return str(getattr(error, "sqlite_errorname", "")).startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB"))
 
 
 def shrink_file(database: sqlite3.Connection) -> None:
