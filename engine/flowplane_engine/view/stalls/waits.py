@@ -18,10 +18,8 @@ if TYPE_CHECKING:
 _CANDIDATES: Final = """
 SELECT process_id, element_id, max(role) FROM steps s WHERE role IN ('job', 'user_task', 'event')
     AND EXISTS (SELECT 1 FROM elements WHERE step = s.id AND ended_at IS NULL AND waiting_since < ?) GROUP BY 1, 2"""
-_TOKENS: Final = """
-SELECT key AS token, instance, waiting_since AS since FROM elements
-WHERE step IN (SELECT id FROM steps WHERE id IN {steps} AND role != 'container') AND ended_at IS NULL
-    AND waiting_since < ?"""
+_IS_LATE: Final = """
+step IN (SELECT id FROM steps WHERE id IN {steps} AND role != 'container') AND ended_at IS NULL AND waiting_since < ?"""
 _ADVICE: Final = {
     "job": "Look at the logs of the workers: one hangs, fails again and again, or does not get to these jobs.",
     "user_task": "Ask the people whom the task is assigned to, or assign it to others.",
@@ -38,7 +36,7 @@ def find_long_waits(database: sqlite3.Connection, now: int, paces: Paces, explai
             continue
         stands_still = role == "job" and _stands_still(database, now, place, pace)
         cutoff = pace.find_cutoff(now, pace.standstill_limit if stands_still else pace.limit)
-        tokens = Tokens(_TOKENS.format(steps=place.step_list), (cutoff,))
+        tokens = Tokens("elements", "key", "waiting_since", _IS_LATE.format(steps=place.step_list), (cutoff,))
         count, since = tokens.summarize(database)
         if count:
             summary, explanation = _explain(pace, count, now - since, now - pace.last_ended_at if stands_still else 0)
