@@ -82,8 +82,8 @@ def assert_refresh_disturbs_nothing(newcomer: BrowserUser) -> None:
     page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
     refresh = "htmx.ajax('GET', `${location.pathname}/live`, {source: '#live', target: '#live', swap: 'outerHTML'})"
     places = "[...document.querySelectorAll('[id^=live]')].map((part) => part.getBoundingClientRect().toJSON())"
-    history, before = page.locator("#live-history").element_handle(), page.evaluate(places)
     page.locator("#to-operations").focus()
+    history, before = page.locator("#live-history").element_handle(), page.evaluate(places)
     page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
     page.evaluate(refresh)
     assert not history.evaluate("part => part.isConnected"), "a selection must not stop the other parts"
