@@ -10,6 +10,7 @@ from console.views import (
     backups,
     changes,
     clusters,
+    connect,
     credentials,
     finder,
     mailbox,
@@ -40,7 +41,8 @@ urlpatterns = [
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
     path(f"{_CLUSTER}/settings", clusters.cluster_settings, name="cluster_settings"),
     path(f"{_CLUSTER}/delete", clusters.cluster_delete, name="cluster_delete"),
-    path(f"{_CLUSTER}/connect", credentials.connect, name="cluster_connect"),
+    path(f"{_CLUSTER}/connect", connect.connect, name="cluster_connect"),
+    path(f"{_CLUSTER}/connect/live", connect.connect_live, name="cluster_connect_live"),
     *(
         path(f"{_CLUSTER}/{name}", changes.cluster_change, {"change_name": name}, name=f"cluster_{name}")
         for name in changes.CHANGES

@@ -85,7 +85,11 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
         NotFound: no such cluster.
         NoEndpointYet: its engine has not been placed, so its address is not known.
     """
-    row = selectors.cluster(actor, cluster_id).row
+    return connection_to(selectors.cluster(actor, cluster_id).row, client_id=client_id, client_secret=client_secret)
+
+
+def connection_to(row: Cluster, *, client_id: str = "", client_secret: str = "") -> envfile.Access:
+    """Return `connection` for a row that a selector has already read. No query."""
     if not row.endpoint_grpc:
         raise NoEndpointYet("This cluster has no address yet. Try again when it is healthy.")
     names = envfile.TrustPaths(trust.AUTHORITY, trust.BUNDLE, trust.TRUST_STORE)

@@ -9,7 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import Prefetch, Q, QuerySet
+from django.db.models import F, Prefetch, Q, QuerySet
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
@@ -152,6 +152,13 @@ def credentials_of(actor: Actor, audience_id: UUID | None = None, page: Page = F
     actor.require(Permission.CREDENTIALS_READ)
     live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
     return slice_newest_first(live.prefetch_related(_active_secrets()), page)
+
+
+def last_used_credential(actor: Actor, audience_id: UUID | None) -> Credential | None:
+    """Return the one of `credentials_of` that got a token last, or else the newest. One query."""
+    actor.require(Permission.CREDENTIALS_READ)
+    live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
+    return live.order_by(F("last_used_at").desc(nulls_last=True), "-created_at").first()
 
 
 def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> Credential:

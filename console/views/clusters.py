@@ -6,7 +6,7 @@ from collections.abc import Callable
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
@@ -28,6 +28,7 @@ from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
+from tenants.selectors import last_used_credential
 
 if TYPE_CHECKING:
     from provisioning.models import Operation
@@ -225,9 +226,22 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
+        "offers_credential": latest is not None and _needs_first_credential(actor, detail, latest),
+        "submission": uuid4(),
         "buttons": buttons.for_cluster(detail, actor),
         "former_engine_buttons": buttons.for_former_engine(detail, actor),
     }
+
+
+def _needs_first_credential(actor: Actor, detail: ClusterDetail, latest: OperationDetail) -> bool:
+    """Return whether a new cluster is ready for a client, and has no credential that this user could create."""
+    return (
+        latest.kind is OperationKind.CREATE
+        and detail.is_available
+        and Permission.CREDENTIALS_WRITE in actor.permissions
+        and policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation) is None
+        and last_used_credential(actor, detail.row.audience_id) is None
+    )
 
 
 def poll_seconds(operation: OperationDetail | None) -> int:

@@ -18,7 +18,7 @@ from django.db import transaction
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.urls import reverse
-from django.views.decorators.http import require_GET, require_http_methods, require_POST
+from django.views.decorators.http import require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
@@ -72,10 +72,11 @@ class CredentialScope:
 @organization_page
 def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
     """List credentials. On POST, create one and show its secret once."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     form = _creation_form(request, scope)
+    show = partial(_secret_page, request, scope, is_rotation=False)
     if form.is_valid() and (
-        page := call_service(form, partial(_show_secret_once, request, scope, _bind_create(scope, form)))
+        page := call_service(form, partial(show_secret_once, request, scope, _bind_create(scope, form), show))
     ):
         return page
     context = {
@@ -93,7 +94,7 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
 @organization_page
 def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
     """Show a credential and its secrets. On POST, change its expiry."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     row = selectors.credential(actor, credential_id, cluster_id)
     # The form names the last valid day, and an expiry at midnight belongs to the day before.
     last_day = row.expires_at and row.expires_at - timedelta(microseconds=1)
@@ -122,10 +123,10 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
 @organization_page
 def secret_add(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
     """Create a second secret for rotation and show it once."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     add = scope.bind(access.add_secret, tenancy.add_secret, credential_id=credential_id)
     try:
-        return _show_secret_once(request, scope, add, is_rotation=True)
+        return show_secret_once(request, scope, add, partial(_secret_page, request, scope, is_rotation=True))
     except NotFound:
         raise
     except ControlPlaneError as error:
@@ -139,7 +140,7 @@ def secret_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, secret_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
     """Ask for confirmation, then revoke one secret."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     if request.method == "GET":
         return _confirmation_page(request, scope, credential_id, secret_id)
     revoke = scope.bind(access.revoke_secret, tenancy.revoke_secret, credential_id=credential_id, secret_id=secret_id)
@@ -153,7 +154,7 @@ def credential_disable(
     request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
     """Disable or enable a credential."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     is_disabled = request.POST.get("is_disabled") == "true"
     change = scope.bind(
         access.update_credential, tenancy.update_credential, credential_id=credential_id, is_disabled=is_disabled
@@ -168,22 +169,15 @@ def credential_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
     """Ask for confirmation, then delete a credential."""
-    scope = _load_scope(actor, cluster_id)
+    scope = load_scope(actor, cluster_id)
     if request.method == "GET":
         return _confirmation_page(request, scope, credential_id)
     revoke = scope.bind(access.revoke_credential, tenancy.revoke_credential, credential_id=credential_id)
     return call_and_redirect(request, revoke, "Credential deleted. No new tokens will be issued for it.", scope.url)
 
 
-@require_GET
-@organization_page
-def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Show the environment files and sample clients for a cluster."""
-    scope = _load_scope(actor, cluster_id)
-    return render(request, "console/connect.html", {"cluster": scope.cluster, **_client_files(scope)})
-
-
-def _load_scope(actor: Actor, cluster_id: UUID | None) -> CredentialScope:
+def load_scope(actor: Actor, cluster_id: UUID | None) -> CredentialScope:
+    """Return the scope of a cluster, or of the REST API (None). Raises `NotFound`."""
     return CredentialScope(actor, cluster_id, clusters.cluster(actor, cluster_id) if cluster_id else None)
 
 
@@ -212,8 +206,11 @@ def _confirmation_page(
 
 
 @transaction.atomic
-def _show_secret_once(
-    request: HttpRequest, scope: CredentialScope, create: Callable[[], NewSecret], *, is_rotation: bool = False
+def show_secret_once(
+    request: HttpRequest,
+    scope: CredentialScope,
+    create: Callable[[], NewSecret],
+    show: Callable[[NewSecret], HttpResponse],
 ) -> HttpResponse:
     """Create a secret and show it. A reload resubmits the form, and redirects to the credential instead."""
     fields = {name: values for name, values in request.POST.lists() if name != "csrfmiddlewaretoken"}
@@ -230,13 +227,13 @@ def _show_secret_once(
     idempotency.finish(
         reservation, idempotency.StoredResponse(302, "", {"Location": f"{scope.url}/{created.credential.pk}"})
     )
-    return _secret_page(request, scope, created, is_rotation=is_rotation)
+    return show(created)
 
 
 def _secret_page(
     request: HttpRequest, scope: CredentialScope, created: NewSecret, *, is_rotation: bool
 ) -> HttpResponse:
-    """Render the only page that shows a secret. It is a POST response, so no URL leads back to it."""
+    """Render the page that shows a secret. It is a POST response, so no URL leads back to it."""
     context = {
         "scope": scope,
         "cluster": scope.cluster,
@@ -244,19 +241,20 @@ def _secret_page(
         "secret": created.secret,
         "is_rotation": is_rotation,
         "authority": trust.read_certificates(settings.CA_CERT_FILE),
-        **_client_files(scope, created.credential.client_id, created.secret),
+        **client_files(scope, created),
         "token_url": settings.TOKEN_URL,
         "api_url": settings.API_URL,
     }
     return render(request, "console/secret.html", context)
 
 
-def _client_files(scope: CredentialScope, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
+def client_files(scope: CredentialScope, created: NewSecret | None) -> dict[str, Any]:
     """Return the downloadable files. There are none for the REST API or for a cluster without an endpoint."""
-    if scope.cluster_id is None:
+    if scope.cluster is None:
         return {}
+    client_id, client_secret = (created.credential.client_id, created.secret) if created else ("", "")
     try:
-        connection = access.connection(scope.actor, scope.cluster_id, client_id=client_id, client_secret=client_secret)
+        connection = access.connection_to(scope.cluster.row, client_id=client_id, client_secret=client_secret)
     except NoEndpointYet:
         return {}
     return {

@@ -1,0 +1,63 @@
+"""The samples on the Connect page run on a real cluster. Every file and command is taken from that page."""
+
+import html
+import os
+import re
+import subprocess
+from urllib.parse import unquote
+
+import pytest
+
+from console.samples import SAMPLES
+from embedded.setup import VENV
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+# The test environment already has what these need.
+INSTALLED = ("python", "curl")
+
+
+@pytest.fixture(scope="module")
+def connect_page(stack):
+    customer = stack.customer()
+    created = customer.create_cluster()
+    cluster = f"/clusters/{created['cluster']['id']}"
+    assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
+    yield customer.press(f"{cluster}/connect")
+    customer.wait_for_operation(customer.api("DELETE", f"{cluster}?purge=true"))
+
+
+def shell(script, folder, environment, seconds):
+    result = subprocess.run(
+        ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=seconds, check=False
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result
+
+
+@pytest.mark.parametrize(
+    ("sample", "installs"),
+    [pytest.param(sample, False, id=sample.slug) for sample in SAMPLES if sample.slug in INSTALLED]
+    + [pytest.param(s, True, id=f"{s.slug}-installed", marks=pytest.mark.chaos) for s in SAMPLES if s.install],
+)
+def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tmp_path):
+    shown = {
+        key: html.unescape(text) for key, text in re.findall(r'<pre id="(.*?)".*?>(.*?)</pre>', connect_page, re.S)
+    }
+    downloads = dict(re.findall(r'download="([^"]*)" href="data:application/octet-stream,([^"]*)"', connect_page))
+    for name in ("cluster.env", "greet.bpmn"):
+        (tmp_path / name).write_text(unquote(downloads[name]))
+    for source in sample.sources:
+        assert unquote(downloads[source.name]) == shown[f"file-{source.name}"]
+        (tmp_path / source.name).write_text(shown[f"file-{source.name}"])
+    install, load, start = shown[f"commands-{sample.slug}"].partition(". ./cluster.env")
+    path = f"{tmp_path}/.venv/bin:{VENV}/bin:{os.environ['PATH']}"
+    if installs:
+        # Package managers need this machine's settings and caches. The flags let Go reuse what it built for zbctl.
+        shell(install, tmp_path, {**os.environ, "PATH": path, "GOFLAGS": "-trimpath", "CGO_ENABLED": "0"}, 600)
+
+    # Clients keep their tokens in the home folder, and Java does not read HOME.
+    bare = {"PATH": path, "HOME": str(tmp_path), "JDK_JAVA_OPTIONS": f"-Duser.home={tmp_path}"}
+    result = shell(load + start, tmp_path, bare, 180)
+    assert "Hello, Ada!" in result.stdout
+    assert "Traceback" not in result.stderr
