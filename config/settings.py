@@ -111,7 +111,7 @@ MIDDLEWARE = [
     "django.contrib.messages.middleware.MessageMiddleware",
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "allauth.account.middleware.AccountMiddleware",
-    "allauth.usersessions.middleware.UserSessionsMiddleware",
+    "tenants.auth.activity.SessionActivityMiddleware",
     "tenants.auth.second_factor.SecondFactorMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
     "config.problems.ProblemMiddleware",

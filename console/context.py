@@ -20,9 +20,12 @@ from console.navigation import Link, account_links, organization_links
 from console.times import zone_named
 from provisioning import selectors as fleet
 from tenants import selectors
+from tenants.actor import Actor
 from tenants.auth import actor_of, sign_up
 from tenants.paging import Page
 
+# While a console view runs, `request.META` holds its actor, whose row-level security scope is set.
+VIEW_ACTOR_KEY = "flowplane.view_actor"
 _CLUSTERS_IN_MENU = 12
 
 
@@ -32,8 +35,8 @@ class PageFrame:
     def __init__(self, request: HttpRequest) -> None:
         self._request = request
         # allauth renders its pages after the request's transaction, and so its row-level security scope, has ended.
-        with transaction.atomic():
-            self.actor = actor_of(request)
+        with transaction.atomic(savepoint=False):
+            self.actor: Actor = request.META.get(VIEW_ACTOR_KEY) or actor_of(request)
             self.organizations = _disambiguate_names(selectors.organizations_of(self.actor))
 
     @property

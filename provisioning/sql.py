@@ -206,6 +206,11 @@ def view_statement(columns: str) -> str:
     return _VIEW.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
 
 
+def chosen_statement(columns: str) -> str:
+    """Return SQL that reads several clusters of an organization; see `selectors.clusters_with_ids`."""
+    return _VIEW.format(columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])", **_ENGINES)
+
+
 def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterable[str] = ()) -> str:
     """Return SQL that lists an organization's clusters, newest first; see `selectors.clusters_of`.
 

@@ -43,6 +43,7 @@ IDLE_POLL_SECONDS = 10
 def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the organization's clusters."""
     clusters = selectors.clusters_of(actor, parse_page("", request.GET.get("cursor", "")))
+    selectors.load_channels(clusters.items)
     should_poll = any(detail.current_operation_id for detail in clusters.items)
     regions = {detail.row.region_id: detail.row.region for detail in clusters.items}
     context: dict[str, Any] = {

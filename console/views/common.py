@@ -17,6 +17,7 @@ from django.shortcuts import redirect
 from django.utils.cache import patch_cache_control
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
+from console.context import VIEW_ACTOR_KEY
 from console.views.links import follow_link, follow_named
 from provisioning import services
 from tenants.actor import Actor
@@ -32,12 +33,23 @@ PlainView = Callable[Concatenate[HttpRequest, _P], HttpResponse]
 UNPROCESSABLE = 422
 
 
+def _call_as(
+    view: ActorView[_P], request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs
+) -> HttpResponse:
+    """Call a view, and let its page's frame use the same actor. An error page is rendered outside the view's scope."""
+    request.META[VIEW_ACTOR_KEY] = actor
+    try:
+        return view(request, actor, *args, **kwargs)
+    finally:
+        request.META.pop(VIEW_ACTOR_KEY, None)
+
+
 def user_page(view: ActorView[_P]) -> PlainView[_P]:
     """Decorate a view that requires a signed-in user, with or without an organization."""
 
     @wraps(view)
     def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
-        response = view(request, actor_of(request), *args, **kwargs)
+        response = _call_as(view, request, actor_of(request), *args, **kwargs)
         if not response.has_header("Cache-Control"):
             patch_cache_control(response, private=True, no_cache=True)
         return response
@@ -54,16 +66,18 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
         actor = follow_named(request, actor)
         if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
             # Button views show errors instead of raising them, so resolve the organization up front.
-            return view(request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
+            return _call_as(view, request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
         if actor.organization_id is None:
             switched = follow_link(request, actor, kwargs)
-            return view(request, switched, *args, **kwargs) if switched else redirect("console:organization_new")
+            return (
+                _call_as(view, request, switched, *args, **kwargs) if switched else redirect("console:organization_new")
+            )
         try:
-            return view(request, actor, *args, **kwargs)
+            return _call_as(view, request, actor, *args, **kwargs)
         except (NotFound, NotPermitted):
             if (switched := follow_link(request, actor, kwargs)) is None:
                 raise
-        return view(request, switched, *args, **kwargs)
+        return _call_as(view, request, switched, *args, **kwargs)
 
     return wrapper
 

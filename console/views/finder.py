@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
@@ -41,7 +41,7 @@ class FinderEntry:
     def matches(self, words: list[str]) -> bool:
         """Return whether each word occurs. An ID needs eight characters, or it would match short words by chance."""
         text = f"{self.title} {self.place}".casefold()
-        return all(word in text or (len(word) >= 8 and word in self.identifier.casefold()) for word in words)
+        return all(word in text or _is_in_id(word, self.identifier) for word in words)
 
 
 @require_GET
@@ -63,7 +63,7 @@ def find(request: HttpRequest, actor: Actor) -> HttpResponse:
 
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:
     """Yield everything that the actor may open, the likeliest first."""
-    clusters = list(_all_clusters(actor))
+    clusters = _candidates(actor, query, current_id=request.GET.get("cluster", ""))
     for detail in clusters:
         yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
@@ -84,15 +84,24 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
             yield FinderEntry(member.user.email, "Member", organization_url(actor, "members"))
     if Permission.CREDENTIALS_READ in actor.permissions:
         yield from _credentials(actor, current)
-    yield from _with_id(actor, query, clusters)
+    yield from _with_id(actor, query)
 
 
-def _all_clusters(actor: Actor) -> Iterator[ClusterDetail]:
-    found = selectors.clusters_of(actor, Page(MAX_LIMIT))
-    yield from found
-    while found.next_cursor:
-        found = selectors.clusters_of(actor, Page(MAX_LIMIT, found.next_cursor))
-        yield from found
+def _candidates(actor: Actor, query: str, *, current_id: str) -> Sequence[ClusterDetail]:
+    """Return the open cluster and those that can be among the first matches. Reading all in full would be slow.
+
+    Clusters whose names and IDs contain the same words of the query match alike, so the newest of them are enough.
+    """
+    words = query.casefold().split()
+    alike: dict[tuple[tuple[bool, bool], ...], list[UUID]] = {}
+    chosen = []
+    for cluster_id, name in selectors.cluster_names(actor):
+        identifier, folded = str(cluster_id), name.casefold()
+        group = alike.setdefault(tuple((word in folded, _is_in_id(word, identifier)) for word in words), [])
+        group.append(cluster_id)
+        if len(group) <= _MAX_MATCHES or identifier == current_id:
+            chosen.append(cluster_id)
+    return selectors.clusters_with_ids(actor, chosen)
 
 
 def _cluster_pages(actor: Actor, detail: ClusterDetail) -> Iterator[FinderEntry]:
@@ -117,7 +126,7 @@ def _credentials(actor: Actor, clusters: list[ClusterDetail]) -> Iterator[Finder
             yield FinderEntry(row.name, f"Credential of {detail.row.name}", url, row.client_id)
 
 
-def _with_id(actor: Actor, query: str, clusters: list[ClusterDetail]) -> Iterator[FinderEntry]:
+def _with_id(actor: Actor, query: str) -> Iterator[FinderEntry]:
     """Yield the operation, backup or credential whose ID the query is."""
     try:
         wanted = UUID(query)
@@ -133,10 +142,13 @@ def _with_id(actor: Actor, query: str, clusters: list[ClusterDetail]) -> Iterato
         row = tenancy.credential(actor, wanted)
         if row.audience_id is None:
             yield FinderEntry(row.name, "API credential", _url("api_credential", wanted), query)
-        for detail in clusters:
-            if detail.row.audience_id == row.audience_id:
-                url = _url("credential", detail.row.pk, wanted)
-                yield FinderEntry(row.name, f"Credential of {detail.row.name}", url, query)
+        else:
+            owner = selectors.cluster(actor, row.audience_id).row
+            yield FinderEntry(row.name, f"Credential of {owner.name}", _url("credential", owner.pk, wanted), query)
+
+
+def _is_in_id(word: str, identifier: str) -> bool:
+    return len(word) >= 8 and word in identifier.casefold()
 
 
 def _url(page: str, *ids: UUID) -> str:

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Any, cast
 from uuid import UUID
 
-from django.db.models import QuerySet
+from django.db.models import QuerySet, prefetch_related_objects
 from django.db.models.functions import Now
 
 from common.errors import NotFound
@@ -155,6 +155,26 @@ def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
     if values is None:
         raise NotFound("There is no such cluster in this organization.")
     return _cluster_detail(_build_cluster(values))
+
+
+def cluster_names(actor: Actor) -> list[tuple[UUID, str]]:
+    """Return the id and name of each of the organization's clusters, newest first. One query."""
+    actor.require(Permission.CLUSTERS_READ)
+    rows = Cluster.objects.for_organization(actor.organization).filter(deleted_at=None)
+    return list(rows.order_by("-created_at", "-pk").values_list("pk", "name"))
+
+
+def clusters_with_ids(actor: Actor, cluster_ids: list[UUID]) -> list[ClusterDetail]:
+    """Return those of the organization's clusters that have these ids, newest first. One prepared statement."""
+    actor.require(Permission.CLUSTERS_READ)
+    parameters = {"organization_id": actor.organization, "cluster_ids": cluster_ids}
+    rows = sql.fetch_all(sql.chosen_statement(sql.columns_of(_CLUSTER_TABLES)), parameters)
+    return [_cluster_detail(_build_cluster(values)) for values in rows]
+
+
+def load_channels(details: Sequence[ClusterDetail]) -> None:
+    """Read the channels of these clusters with one query, instead of one for each."""
+    prefetch_related_objects([detail.row for detail in details], "channel")
 
 
 def with_operation(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:

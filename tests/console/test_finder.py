@@ -7,7 +7,10 @@ from html import unescape
 
 import pytest
 
+from provisioning import access, services
+from provisioning.spec import ClusterRequest
 from tenants.roles import Role
+from tests.console.conftest import REGION
 from tests.console.pages import page
 from tests.factories import make_credential, make_person
 from tests.provisioning.rows import make_backup
@@ -46,6 +49,19 @@ def test_ids_are_found_only_in_their_own_organization(browser, alice, charlie, o
         assert found(other, value) == []
     assert found(own, credential.client_id) == [page("api_credential", credential.pk)]
     assert found(other, credential.client_id) == found(other, "orders") == []
+
+
+def test_the_oldest_cluster_is_found_among_more_than_the_matches_shown(browser, alice, orders, monkeypatch):
+    monkeypatch.setattr("console.views.finder._MAX_MATCHES", 1)
+    newer = services.create_cluster(
+        actor=alice.actor, request=ClusterRequest("tills", "dev", REGION, "small", "stable")
+    )
+    session, oldest = browser(alice), orders.row.pk
+    credential = access.create_credential(actor=alice.actor, cluster_id=oldest, name="worker").credential
+    assert found(session, "") == [page("cluster", newer.cluster_id)]
+    assert found(session, "orders") == found(session, oldest) == [page("cluster", oldest)]
+    assert found(session, "back ord") == found(session, "backups", cluster=oldest) == [page("cluster_backups", oldest)]
+    assert found(session, credential.pk) == [page("credential", oldest, credential.pk)]
 
 
 def test_a_role_finds_nothing_that_it_cannot_open(browser, acorn, alice, orders):
