@@ -25,8 +25,8 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
 .PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases
-.PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
+.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
+.PHONY: bench-product bench-queue bench-engine bench-view bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
@@ -158,6 +158,9 @@ chaos-nodes: setup-development
 chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)
 
+chaos-samples: setup-development ## Install each client of the Connect page and run its sample (needs Java, Maven and Node.js)
+	$(PYTEST) -m chaos tests/e2e/test_samples.py $(ARGS)
+
 chaos-product: setup-development
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
 
@@ -177,6 +180,9 @@ bench-queue: setup-development ## Compare the queue with bare Celery and procras
 
 bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
+
+bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
+	@$(BIN)/python -m bench.view $(ARGS)
 
 bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)
 	$(BIN)/python -m bench.api $(if $(ROWS),--rows $(ROWS))

@@ -27,17 +27,11 @@ from http import HTTPStatus
 from typing import Any
 from uuid import UUID, uuid4
 
-import psycopg
-
 from bench.pairs import MAX_TRIES, interleaved, percentile, ratio_of
 from bench.seed_organization import fill
-from embedded.database import SUPERUSER
-from embedded.environment import ServerPorts
+from bench.web import LOGGED_STATEMENT, superuser, web_process
 from embedded.errors import SetupError
-from embedded.processes import stop_session
-from embedded.scratch import free_port
 from embedded.setup import CHECKOUT, VENV
-from embedded.supervision import HYPERCORN
 from embedded.testbench import Testbench
 from provisioning.catalogue import CURRENT_RELEASE
 
@@ -45,8 +39,12 @@ ROWS, PAIRS = 1_000_000, 9
 CONNECTIONS = 4
 # Requests on each connection in each round.
 CREATIONS, READS, PAGES = 25, 60, 25
-READY_SECONDS = 60.0
 PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
+_SETTINGS = {
+    "DJANGO_SETTINGS_MODULE": "bench.bare_settings",
+    "FLOWPLANE_API_READS": "1000000",
+    "FLOWPLANE_API_WRITES": "1000000",
+}
 
 
 def main() -> int:
@@ -103,7 +101,7 @@ class _Figures:
 
     def _fill(self) -> None:
         organization = UUID(self._large["organization"])
-        with _superuser(self._bench) as connection:
+        with superuser(self._bench) as connection:
             filled, analyzed = fill(connection, organization, self._rows)
             size = connection.execute("SELECT pg_database_size('flowplane')").fetchone()
         positions = json.loads(self._run_inside("positions", str(organization), str(self._rows), role="system"))
@@ -128,7 +126,7 @@ class _Figures:
         statement = """
             SELECT id FROM provisioning_cluster WHERE organization_id = %s ORDER BY created_at LIMIT 1 OFFSET %s
         """
-        with _superuser(self._bench) as connection:
+        with superuser(self._bench) as connection:
             row = connection.execute(statement, (organization, self._rows // 2)).fetchone()
         assert row is not None
         return str(row[0])
@@ -150,7 +148,12 @@ class _Figures:
     def _run_inside(self, *arguments: str, role: str = "app") -> str:
         argv = [str(VENV / "bin" / "python"), "-m", "bench.api_inside", *arguments]
         result = subprocess.run(
-            argv, cwd=CHECKOUT, env=_variables(self._bench, role), capture_output=True, text=True, check=False
+            argv,
+            cwd=CHECKOUT,
+            env=self._bench.environment(role) | _SETTINGS,
+            capture_output=True,
+            text=True,
+            check=False,
         )
         if result.returncode:
             raise SetupError(f"bench.api_inside {arguments[0]} failed:\n{result.stderr[-5000:]}")
@@ -163,12 +166,12 @@ class _Figures:
         print(f"\n### Wall time through the web process\n\n{WALL_HEAD}", flush=True)
         callers = iter([self._small[-1 - number] for number in range(2 * CONNECTIONS)])
         posts = {name: [next(callers) for _ in range(CONNECTIONS)] for name in (PRODUCT, BARE)}
-        with _web_process(self._bench) as port:
+        with web_process(self._bench, _SETTINGS) as port:
             self._compare(port, "create", {name: self._creations(name, posts[name]) for name in (PRODUCT, BARE)})
             if not only_creations:
                 self._compare_reads(port)
         self._bench.stop_broker()
-        with _web_process(self._bench) as port:
+        with web_process(self._bench, _SETTINGS) as port:
             self._compare(port, "create, Redis down", {PRODUCT: self._creations(PRODUCT, posts[PRODUCT])})
         self._bench.start_broker()
 
@@ -290,45 +293,8 @@ def _run_load(port: int, load: _Load) -> list[float]:
     return durations
 
 
-@contextmanager
-def _web_process(bench: Testbench) -> Iterator[int]:
-    """Start the web process as `embedded.supervision` does, but without TLS. Yield its port."""
-    port = free_port()
-    argv = [*HYPERCORN, "--graceful-timeout", "5", "--bind", f"127.0.0.1:{port}", "config.asgi:application"]
-    with (bench.home.logs / "web.log").open("wb") as log:
-        child = subprocess.Popen(
-            argv,
-            cwd=CHECKOUT,
-            env=_variables(bench, "app", ServerPorts(plain=port)),
-            stdout=log,
-            stderr=subprocess.STDOUT,
-            start_new_session=True,
-        )
-        try:
-            _wait_until_served(child, port)
-            yield port
-        finally:
-            stop_session(child)
-
-
-def _wait_until_served(child: subprocess.Popen[bytes], port: int) -> None:
-    deadline = time.monotonic() + READY_SECONDS
-    while child.poll() is None and time.monotonic() < deadline:
-        connection = http.client.HTTPConnection("localhost", port, timeout=5)
-        try:
-            connection.request("GET", "/healthz")
-            if connection.getresponse().status == HTTPStatus.OK:
-                return
-        except OSError:
-            time.sleep(0.1)
-        finally:
-            connection.close()
-    raise SetupError("The web process did not start.")
-
-
 # --- Server log ---
 
-_STATEMENT = re.compile(r"LOG:  (?:statement|execute [^:]*): (.*)")
 _MARK = re.compile(r"SELECT 'bench request: (.*)'")
 _KINDS = {
     "alive": re.compile(r"SELECT 1$"),
@@ -343,7 +309,7 @@ def _count_statements(log: str) -> dict[str, Counter[str]]:
     counts: dict[str, Counter[str]] = {}
     current: Counter[str] = Counter()
     for line in log.splitlines():
-        if not (match := _STATEMENT.search(line)):
+        if not (match := LOGGED_STATEMENT.search(line)):
             continue
         statement = match[1].strip()
         if mark := _MARK.fullmatch(statement):
@@ -357,23 +323,13 @@ def _count_statements(log: str) -> dict[str, Counter[str]]:
 @contextmanager
 def _logging_statements(bench: Testbench) -> Iterator[None]:
     """Log every statement of the web process's role during the block."""
-    with _superuser(bench) as connection:
+    with superuser(bench) as connection:
         connection.autocommit = True
         connection.execute("ALTER ROLE flowplane_app SET log_statement = 'all'")
         try:
             yield
         finally:
             connection.execute("ALTER ROLE flowplane_app RESET log_statement")
-
-
-def _superuser(bench: Testbench) -> psycopg.Connection[tuple[Any, ...]]:
-    return psycopg.connect(f"host={bench.home.postgres} user={SUPERUSER} dbname=flowplane")
-
-
-def _variables(bench: Testbench, role: str, ports: ServerPorts | None = None) -> dict[str, str]:
-    rate_limits = {"FLOWPLANE_API_READS": "1000000", "FLOWPLANE_API_WRITES": "1000000"}
-    settings = {"DJANGO_SETTINGS_MODULE": "bench.bare_settings"}
-    return {**bench.environment(role, ports=ports), **rate_limits, **settings}
 
 
 def _summarize_warnings(text: str) -> list[str]:
