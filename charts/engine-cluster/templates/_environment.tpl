@@ -69,9 +69,9 @@
 {{/*
 The node must refuse new work before the kernel kills the container. It measures only its own process, while the container
 also holds the log server (64 MiB), the view (64 MiB) and the fork that writes a snapshot, which can grow as large as
-the node.
+the node. Below 96 MiB, an idle node would be short of memory.
 */}}
 {{- define "engine-cluster.nodeMebibytes" -}}
 {{- $others := ternary 64 128 (empty (include "engine-cluster.hasView" .)) -}}
-{{ div (sub (int64 .Values.size.memoryMiB) $others) 2 }}
+{{ max 96 (div (sub (int64 .Values.size.memoryMiB) $others) 2) }}
 {{- end }}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.view.stalls.certain import find_deadlocks, find_incidents, find_overdue_timers
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 # SQLite joins at most 500 queries.
 MAX_STALLS: Final = 400
 _FRESH_MS: Final = SECOND
+_COSTLY_MS: Final = 50
+# A costly result is used for this many times as long as it took to find, so that pages cannot occupy the view.
+_REST: Final = 10
 
 
 class StallFinder:
@@ -30,11 +34,15 @@ class StallFinder:
         self._paces = Paces(database)
         self._stalls: list[Stall] = []
         self._found_at = self._changes = -1
+        self._cost_ms = 0.0
 
     def find(self, now: int) -> list[Stall]:
         """Return the stalls, the most urgent first."""
         database = self._database
-        if not (0 <= now - self._found_at < _FRESH_MS and self._changes == database.total_changes):
+        is_unchanged, is_costly = self._changes == database.total_changes, self._cost_ms > _COSTLY_MS
+        lifetime = self._cost_ms * _REST if is_costly else _FRESH_MS if is_unchanged else 0
+        if not 0 <= now - self._found_at < lifetime:
+            started_at = time.process_time()
             explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._paces)]
             stalls = [
                 *find_incidents(database),
@@ -45,21 +53,18 @@ class StallFinder:
             ]
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
             self._stalls, self._found_at, self._changes = stalls[:MAX_STALLS], now, database.total_changes
+            self._cost_ms = (time.process_time() - started_at) * 1000
         return self._stalls
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
-        for stall in self._stalls:
-            if stall.place and stall.tokens and step in stall.place.steps:
-                query, values = stall.tokens
-                if self._database.execute(f"SELECT 1 FROM ({query}) WHERE token = ?", (*values, key)).fetchone():
-                    return stall
-        return None
+        here = (it for it in self._stalls if it.place and step in it.place.steps)
+        return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "") -> tuple[str, list[Any]]:
         """Return a query of the instances that one stall or any stall holds, and its values."""
         held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
-        queries = [f"SELECT instance FROM ({tokens.query})" for tokens in held] or ["SELECT NULL AS instance WHERE 0"]
+        queries = [tokens.select("instance") for tokens in held] or ["SELECT NULL AS instance WHERE 0"]
         return " UNION ALL ".join(queries), [value for tokens in held for value in tokens.values]
 
     def count_instances(self, now: int) -> int:
