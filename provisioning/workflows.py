@@ -183,8 +183,8 @@ def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
         return ViewUnreachable(_NOT_ACCEPTED, internal=internal)
     if status == HTTPStatus.NOT_IMPLEMENTED:
         return NoView("This cluster’s engine was started without its view. An operator can turn the view on.")
-    # A node also responds with 503 when its view is slow, and only this sentence tells the two apart.
-    if is_change and "Nothing was changed" not in sentence:
+    # A node also responds with 503 when its view is slow, and the request may then have arrived.
+    if is_change and not (sentence and problem.get("title") == "NOT_CURRENT"):
         return OutcomeUnknown(_UNCONFIRMED, internal=internal)
     is_explained = sentence and status == HTTPStatus.SERVICE_UNAVAILABLE
     return ViewUnreachable(sentence if is_explained else _UNREACHABLE, internal=internal)

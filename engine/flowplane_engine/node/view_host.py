@@ -11,12 +11,14 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.children import exit_with_parent
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.layout import VIEW_NODE
 from flowplane_engine.node.sightings import WorkerSightings
 from flowplane_engine.rpc.http import HttpError, HttpHead
@@ -39,6 +41,7 @@ _ANSWER_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
+_MAX_UNSENT_BYTES: Final = 4 * 1024 * 1024
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
@@ -59,6 +62,7 @@ class ViewHost:
         self._is_needed = False
         self._has_news = asyncio.Event()
         self._stored = Stored()
+        self._heard_at = 0.0
         self._questions = 0
         if self._is_here:
             node.serve_view = self._serve_peer
@@ -72,7 +76,8 @@ class ViewHost:
             return {"view": state, "unviewed_records": 0}
         positions = self._stored.positions
         behind = sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
-        return {"view": self._stored.state, "unviewed_records": behind}
+        is_silent = time.monotonic() - self._heard_at > _IDLE_REPORT_SECONDS + _ANSWER_SECONDS
+        return {"view": "behind" if is_silent else self._stored.state, "unviewed_records": behind}
 
     async def ask(self, question: Question) -> Answer:
         """Return the view's answer. Raises `HttpError`."""
@@ -82,7 +87,8 @@ class ViewHost:
             return await self._send(question)
         except _NO_ANSWER:
             where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
-            detail = f"The view{where} does not answer now. The engine is not affected. Try again soon."
+            advice = "Try again soon." if question.method == "GET" else "Check later whether it got this request."
+            detail = f"The view{where} does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
     async def run(self) -> None:
@@ -94,9 +100,13 @@ class ViewHost:
 
     async def _send(self, request: Question | Sightings) -> Answer:
         if not self._is_here:
-            return protocol.read_answer(await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1))
-        if self._questions >= _MAX_QUESTIONS:
+            if content := await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1):
+                return protocol.read_answer(content)
+            raise Unavailable("The view has not answered its own node.")
+        if self._questions >= _MAX_QUESTIONS or (self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES):
             raise Unavailable("The view is busy.")
+        if isinstance(request, Question):
+            request.deadline = time.monotonic() + _ANSWER_SECONDS - 1
         self._questions += 1
         try:
             async with asyncio.timeout(_ANSWER_SECONDS):
@@ -115,11 +125,9 @@ class ViewHost:
     async def _serve_peer(self, content: bytes) -> bytes:
         request = protocol.read_request(content)
         assert not isinstance(request, Progress)
-        try:
+        with suppress(*_NO_ANSWER):
             return protocol.encode(await self._send(request))
-        except _NO_ANSWER:
-            detail = "The view does not answer now. The engine is not affected. Try again soon."
-            return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE"))
+        return b""
 
     async def _run_command(self, content: bytes) -> bytes:
         command = protocol.read_command(content)
@@ -155,8 +163,8 @@ class ViewHost:
             started_at = loop.time()
             try:
                 await self._run_once()
-            except (OSError, ChannelClosed, TimeoutError) as error:
-                logger.error("view_failed reason=%s", type(error).__name__)
+            except Exception as error:  # noqa: BLE001 - whatever it is, the view is started again
+                logger.error("view_failed reason=%s", describe_failure(error))
             pause = 0.5 if loop.time() - started_at > _MAX_RESTART_SECONDS else min(2 * pause, _MAX_RESTART_SECONDS)
             await asyncio.sleep(pause)
 
@@ -194,7 +202,7 @@ class ViewHost:
             progress = self._describe_progress()
             async with asyncio.timeout(_SILENCE_SECONDS):
                 self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
-            self._channel = channel
+            self._channel, self._heard_at = channel, time.monotonic()
             self._is_connected.set()
             for replica in self._node.replicas.values():
                 replica.snapshotting.viewed_position = self._stored.positions.get(replica.id)

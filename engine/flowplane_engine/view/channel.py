@@ -57,6 +57,11 @@ class Channel:
     async def __aexit__(self, *_: object) -> None:
         self.receiving.cancel()
 
+    @property
+    def unsent_bytes(self) -> int:
+        """What the other end has not taken yet."""
+        return 0 if self._writer.is_closing() else self._writer.transport.get_write_buffer_size()
+
     async def ask(self, content: bytes) -> bytes:
         """Return the other end's reply. Raises `ChannelClosed`."""
         if self.receiving.done():

@@ -16,7 +16,7 @@ from flowplane_engine.log.stream import READ_RECORDS, stream_name
 from flowplane_engine.node.records import RecordReader
 from flowplane_engine.node.snapshots import SnapshotDamaged, check_snapshot, list_snapshots
 from flowplane_engine.view.store.database import clear_tables, measure_bytes
-from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.view.store.projection import OtherLog, Projection
 from flowplane_engine.view.times import SECOND
 
 if TYPE_CHECKING:
@@ -41,10 +41,6 @@ class ViewState(StrEnum):
     BEHIND = "behind"
     REBUILDING = "rebuilding"
     NO_SPACE = "no_space"
-
-
-class _OtherLog(Exception):
-    """The log is not the one that the file was made from: it was salvaged or replaced."""
 
 
 class Follower:
@@ -105,19 +101,23 @@ class Follower:
             progress = self.progress
             if self._should_clear:
                 self._clear()
-            if not progress.is_current:
-                self._verified.clear()
-            elif self._check_space():
+            if self._check_space() and progress.is_current:
                 await self._try_to_reach(progress)
+            else:
+                self._verified.clear()
 
     async def _try_to_reach(self, progress: Progress) -> None:
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
         except RequestFailed:
             self._access = None
-        except _OtherLog:
+        except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
             self.rebuild()
+        except (LookupError, TypeError, AssertionError):
+            # An event does not fit the tables, and would fail again after the restart.
+            self._clear()
+            raise
         else:
             if all(reached) and not self._should_clear:
                 self.as_of = progress.now
@@ -175,13 +175,13 @@ class Follower:
         if partition in self._verified:
             return True
         if projection.position > log.last:
-            raise _OtherLog
+            raise OtherLog
         if projection.checksum and projection.position >= log.first:
             messages = await self._fetch(partition, projection.position, 1)
             if not messages or (found := frames.unwrap(messages[0])) is None or found[0] != projection.position:
                 return False
             if frames.checksum_of(messages[0]) != projection.checksum:
-                raise _OtherLog
+                raise OtherLog
         self._verified.add(partition)
         return True
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+import time
 from contextlib import suppress
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view import protocol
@@ -73,10 +75,12 @@ class ViewProcess:
                 return protocol.encode(Stored(follower.state, positions))
             case Sightings():
                 self._store_sightings(request, progress)
-                return protocol.encode(Answer(200))
+                return protocol.encode(Answer(HTTPStatus.OK))
             case Question():
                 with suppress(TimeoutError):
                     await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
+                if time.monotonic() > request.deadline:
+                    return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
                 return protocol.encode(answer(view, request))
 
     async def _send_command(self, command: Command) -> Answer:

@@ -53,12 +53,16 @@ class Sightings(msgspec.Struct, tag=True):
 
 
 class Question(msgspec.Struct, tag=True):
-    """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything."""
+    """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
+
+    After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
+    """
 
     method: str
     target: str
     body: bytes
     scopes: frozenset[str] | None
+    deadline: float = 0
     progress: Progress | None = None
 
 

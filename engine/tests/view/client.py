@@ -1,5 +1,7 @@
 """Asks the view of a running node."""
 
+from contextlib import suppress
+
 import psutil
 from tests.cluster.client import wait_until
 from tests.rest.client import Rest, result_of
@@ -28,5 +30,14 @@ class ViewClient(Rest):
 
 def find_view(node):
     """Return a node's view process, or None."""
-    children = psutil.Process(node.process.pid).children()
-    return next((it for it in children if "flowplane_engine.view" in it.cmdline()), None)
+    for child in psutil.Process(node.process.pid).children():
+        with suppress(psutil.Error):
+            if "flowplane_engine.view" in child.cmdline():
+                return child
+    return None
+
+
+def has_ended(process):
+    with suppress(psutil.NoSuchProcess):
+        return process.status() == psutil.STATUS_ZOMBIE
+    return True

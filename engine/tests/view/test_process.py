@@ -2,7 +2,6 @@
 
 import shutil
 
-import psutil
 from tests.bpmn.build import catch, end, message, process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
@@ -10,7 +9,7 @@ from tests.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import ONE_TASK, ROOT, NodeProcess
 from tests.node.small_disk import mounted
 from tests.rest.client import assert_refused
-from tests.view.client import ViewClient, find_view
+from tests.view.client import ViewClient, find_view, has_ended
 
 CANARY = "canary-7f3a"
 
@@ -37,7 +36,7 @@ def test_the_view_starts_with_the_first_deployment_and_ends_with_its_node(node, 
     assert (worker["type"], worker["workers"][0]["is_connected"]) == ("idle", True)
 
     node.kill()
-    wait_until(lambda: not view.is_running() or view.status() == psutil.STATUS_ZOMBIE)
+    wait_until(lambda: has_ended(view))
     node.start()
     assert not client.ask(f"instances/{key}")["is_partial"]
     assert CANARY not in node.errors

@@ -4,7 +4,9 @@ import json
 from random import Random
 
 import pytest
+from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Incident, Job, PostponedStep
+from flowplane_engine.view.store.projection import OtherLog
 from tests.bpmn.build import end, process, service_task, start
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
@@ -80,3 +82,14 @@ def test_history_survives_a_gap_and_what_ended_in_it_is_unknown():
     }
     assert scenario.ask(f"instances/{running}")["started_at"] == scenario.ask(f"instances/{before}")["started_at"]
     assert scenario.keys(variable="n = 1") == [new]
+
+
+@pytest.mark.parametrize("seconds", [-1, 1])
+def test_a_snapshot_in_which_an_ended_instance_runs_is_of_another_log(seconds):
+    scenario = ViewScenario(process(start(), service_task("pay"), end()))
+    key = scenario.start()
+    salvaged = Engine.restore(scenario.engine.snapshot())
+    scenario.do(scenario.engine.cancel_instance, key)
+    salvaged.state.now += seconds * 1000
+    with pytest.raises(OtherLog):
+        list(scenario.projection.restore(memoryview(salvaged.snapshot()), 100))

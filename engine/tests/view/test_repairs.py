@@ -3,7 +3,7 @@
 import pytest
 from tests.bpmn.build import end, exclusive, process, service_task, start, when
 from tests.cluster.client import wait_until
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, suspend
 from tests.rest.client import assert_refused, result_of
 from tests.view.client import find_view
 
@@ -94,6 +94,17 @@ def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name)
     assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, 99_000)
 
 
+def test_a_repair_that_got_no_answer_is_not_carried_out_later(node, client, name):
+    key = client.start(name)
+    client.ask("overview")
+    view = find_view(node)
+    suspend(view)
+    response = client.request("POST", "repairs", json={"action": {"type": "cancel"}, "instances": [key]})
+    view.resume()
+    assert_refused(response, 503, "does not answer")
+    assert repair(client, key, type="set_variables", variables={"n": 1}) == ("succeeded", None)
+
+
 def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(client):
     endless = begin(client, {"type": "cancel"}, instances=list(range(2**52, 2**52 + 99_000)))
     result_of(client.request("POST", "rebuild"))
@@ -108,7 +119,7 @@ def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(cli
         ({"action": {"type": "cancel"}, "filter": {"proces": "x"}}, 400, "proces"),
         ({"action": {"type": "cancel"}, "filter": {"limit": 1}}, 400, "no limit"),
         ({"action": {"type": "cancel"}, "filter": {"limit": 50}}, 400, "no limit"),
-        ({"action": {"type": "cancel"}, "filter": {"process": ""}}, 400, "every running instance"),
+        ({"action": {"type": "cancel"}, "filter": {"state": "active", "process": ""}}, 400, "every running instance"),
         ({"action": {"type": "cancel"}, "filter": {"state": "completed"}}, 409, "No running instance"),
         ({"action": {"type": "delete"}, "instances": [1]}, 400, "delete"),
         ({"action": {"type": "set_variables", "variables": {}}, "instances": [1]}, 400, "variables"),

@@ -75,6 +75,16 @@ def test_canceling_what_is_stuck_does_not_make_it_usual():
         scenario.do(scenario.engine.cancel_instance, key)
 
 
+def test_a_clock_that_was_a_year_ahead_hides_no_stall():
+    scenario = ViewScenario(PAYMENT)
+    scenario.wait(365 * 86_400)
+    scenario.see_worker("pay")
+    scenario.start()
+    scenario.do(scenario.engine.set_time, NOON)
+    scenario.wait(3600)
+    assert scenario.stalls() == [("no_worker", "pay", 1)]
+
+
 def test_people_get_their_weekend():
     # Monday, 9:00 in Sydney.
     monday = NOON - 106 * HOUR

@@ -105,6 +105,6 @@ def test_a_repair_that_is_not_confirmed_is_audited(api, alice, serve, view, repl
 
 
 def test_a_repair_that_the_view_postpones_is_not_audited(api, alice, serve, view):
-    serve(http(503, b'{"detail": "It cannot repair. Nothing was changed."}'))
+    serve(http(503, b'{"title": "NOT_CURRENT", "detail": "It cannot repair. Nothing was changed."}'))
     response = api(alice).post(f"{view}/repairs", REPAIR, format="json")
     assert (response.status_code, response.json()["code"], repair_events()) == (503, "view_unreachable", [])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final, Literal
 
@@ -56,7 +57,7 @@ def _start(request: ViewRequest) -> Json:
         raise Refused("Give either the keys of the instances, or a filter.")
     if request.view.follower.state is not ViewState.CURRENT:
         detail = "The view does not show the present, so it cannot repair. Nothing was changed. Try again soon."
-        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
     if body.dry_run:
         return {"instance_count": len(instances)}
@@ -69,8 +70,10 @@ def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
     # Ignoring these would repair more instances than the caller means.
     if wanted.limit or wanted.cursor or wanted.order:
         raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
-    if wanted == _RepairFilter():
-        raise Refused('The filter is empty. To repair every running instance, give {"state": "active"}.')
+    given = msgspec.json.decode(request.body.removeprefix(codecs.BOM_UTF8))["filter"]
+    if not given or any(value in ("", None, []) for value in given.values()):
+        detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'
+        raise Refused(detail)
     listing = select_instances(request, wanted)
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
     found = listing.find(request.database, Page(order="asc"), MAX_INSTANCES + 1)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -112,7 +113,7 @@ class ViewRequest:
         """Return the JSON body. Raises `Refused`."""
         self.read_query(Input)
         try:
-            return msgspec.json.decode(self.body.removeprefix(b"\xef\xbb\xbf") or b"{}", type=kind, strict=False)
+            return msgspec.json.decode(self.body.removeprefix(codecs.BOM_UTF8) or b"{}", type=kind, strict=False)
         except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
             raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
 

@@ -15,9 +15,8 @@ SELECT e.key, e.step, s.element_id, s.name AS element_name, s.kind AS element_ki
     e.attempts, e.failure,
     (SELECT key FROM instances WHERE caller = e.key AND +state = 'active') AS called_instance_key
 FROM elements e INDEXED BY elements_by_instance CROSS JOIN steps s ON s.id = e.step
-WHERE e.instance = ?1 AND e.ended_at IS NULL AND (e.waiting_since IS NULL OR e.key NOT IN (
-    SELECT parent FROM elements INDEXED BY elements_by_instance
-    WHERE instance = ?1 AND ended_at IS NULL AND parent IS NOT NULL))
+WHERE e.instance = ?1 AND e.ended_at IS NULL AND (e.waiting_since IS NULL OR NOT EXISTS (
+    SELECT 1 FROM elements WHERE parent = e.key AND ended_at IS NULL))
 ORDER BY e.waiting_since IS NOT NULL, e.key LIMIT ?2"""
 _WAITS: Final = """
 SELECT w.key, w.kind, w.name, w.correlation_key, w.state, w.retries, w.due AS due_at, s.element_id,

@@ -9,7 +9,7 @@ from typing import Any, Final
 from flowplane_engine.view.api.request import Refused
 from flowplane_engine.view.store.database import INDEXED_VALUE
 
-_CONDITION: Final = re.compile(r"([^=!<>~]+?)\s*(?:(==?|!=|<=|>=|<|>|~)\s*(.*))?", re.DOTALL)
+_CONDITION: Final = re.compile(r"([^=!<>~]+?)\s*(?:(==?|!=|<=|>=|<|>|~)\s*+([^=!<>~].*))?", re.DOTALL)
 _PATH: Final = re.compile(r'([^.\[\]]+)((?:\.[^.\[\]"]+|\[[0-9]{1,9}\])*)')
 _QUOTED: Final = re.compile("[\"'“„‘](.*)[\"'”“’]", re.DOTALL)
 _NUMBER: Final = re.compile(r"-?(0|[1-9][0-9]{0,17})(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?")

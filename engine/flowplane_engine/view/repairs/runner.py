@@ -11,7 +11,7 @@ import msgspec
 from flowplane_engine.view.repairs.actions import AnyAction, NothingToDo, RepairFailed, Retry
 from flowplane_engine.view.store.database import count_rebuilds, transaction
 from flowplane_engine.view.store.retention import TROUBLED_MS
-from flowplane_engine.view.times import SECOND
+from flowplane_engine.view.times import MINUTE, SECOND
 
 if TYPE_CHECKING:
     import sqlite3
@@ -36,7 +36,7 @@ SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
 _OUTDATED: Final = """
 SELECT id FROM repairs WHERE rebuilds != ?
-    AND EXISTS (SELECT 1 FROM repair_items WHERE state = 'pending' AND repair = id)"""
+    AND EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"""
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
@@ -110,6 +110,10 @@ class RepairRunner:
         """After a restore, a key may belong to another instance."""
         for (repair,) in self._database.execute(_OUTDATED, (count_rebuilds(self._database),)).fetchall():
             self.stop(repair)
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = ? WHERE state = 'sent' AND repair = ?",
+                ("The view was rebuilt, so the outcome is not known.", repair),
+            )
 
     def _read_action(self, repair: int) -> AnyAction:
         (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
@@ -144,7 +148,8 @@ class RepairRunner:
 
     def _check(self, action: AnyAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
         age = self._follower.as_of - sent_at
-        if age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
+        # Far below zero, the clock has moved backwards.
+        if -MINUTE < age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
             return
         try:
             problem = action.find_problem(self._database, instance, last_key)
@@ -153,7 +158,7 @@ class RepairRunner:
             return
         if not problem:
             self._mark(repair, instance, "succeeded")
-        elif age > _PATIENCE_MS:
+        elif abs(age) > _PATIENCE_MS:
             self._database.execute(
                 "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
                 "WHERE repair = ? AND instance = ?",

@@ -35,8 +35,8 @@ _TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owne
 # Nothing else is open in its scope.
 _IS_DEADLOCKED: Final = """
 step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
-    SELECT 1 FROM elements other INDEXED BY elements_by_instance CROSS JOIN steps s ON s.id = other.step
-    WHERE other.instance = elements.instance AND other.parent = elements.parent AND other.ended_at IS NULL
+    SELECT 1 FROM elements other INDEXED BY open_children CROSS JOIN steps s ON s.id = other.step
+    WHERE other.parent = elements.parent AND other.ended_at IS NULL
         AND (s.role != 'join' OR other.waiting_since IS NULL))"""
 _OPEN_JOINS: Final = """
 SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'

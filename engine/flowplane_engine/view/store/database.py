@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
 # Every column has a type. Without one, SQLite uses no index to compare it with a key.
 _TABLES: Final = {
-    # The last record that is stored, and its checksum, which is 0 after a snapshot.
-    "partitions": "(id INTEGER PRIMARY KEY, position INT, checksum INT)",
+    # The last record that is stored, its checksum, which is 0 after a snapshot, and its time.
+    "partitions": "(id INTEGER PRIMARY KEY, position INT, checksum INT, time INT)",
     "definitions": """(key INTEGER PRIMARY KEY, process_id TEXT, version INT, name TEXT, deployed_at INT,
         first_step INT, xml BLOB)""",
     # An element of one definition. Its id is the definition's `first_step` plus the element's index in the log.
@@ -64,6 +64,7 @@ _INDEXES: Final = {
     "instances_by_caller": "instances (caller) WHERE caller IS NOT NULL",
     "instances_by_root": "instances (root) WHERE root IS NOT NULL",
     "elements_by_instance": "elements (instance)",
+    "open_children": "elements (parent) WHERE ended_at IS NULL",
     "open_elements": "elements (step, waiting_since, instance, ended_at) WHERE ended_at IS NULL",
     "variables_by_value": f"variables (name, {INDEXED_VALUE}, instance)",
     "waits_by_owner": "waits (owner)",

@@ -22,9 +22,8 @@ if TYPE_CHECKING:
 _RESTORED_AT_ONCE: Final = 5000
 # What a snapshot lacks has ended while the view was not reading, and the outcome is not known.
 _END_MISSING: Final = (
-    "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
-    "UPDATE instances SET is_partial = 1 WHERE ended_at = :now AND state = 'unknown' AND {missing}",
     "UPDATE instances SET is_partial = 1 WHERE state = 'active' AND +key BETWEEN :low AND :high",
+    "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
     "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "DELETE FROM waits WHERE {missing}",
     "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
@@ -32,6 +31,10 @@ _END_MISSING: Final = (
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
         AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = elements.key AND ended_at IS NULL)""",
 )
+
+
+class OtherLog(Exception):
+    """The log is not the one that the file was made from: it was salvaged or replaced."""
 
 
 class Projection:
@@ -46,9 +49,9 @@ class Projection:
         self._partition = partition
         self._elements = Elements(database)
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
-        stored = database.execute("SELECT position, checksum FROM partitions WHERE id = ?", (partition,)).fetchone()
-        self.position: int = stored[0] if stored else 0
-        self.checksum: int = stored[1] if stored else 0
+        query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
+        stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
+        self.position, self.checksum, self._elements.now = stored
 
     def store_batches(self, batches: Iterable[StoredBatch], position: int, checksum: int = 0) -> None:
         """Store the batches that end with the record at this position."""
@@ -66,8 +69,13 @@ class Projection:
         """Continue from a snapshot, and keep what the tables know of the past. Yields between transactions.
 
         The position changes last, and a repetition does no harm.
+
+        Raises:
+            OtherLog: the tables have a future that the snapshot has not.
         """
         tables, database = read_tables(state), self._database
+        if tables.now < self._elements.now:
+            raise OtherLog
         events = list_events(tables)
         self._elements.now, self._elements.is_restoring = tables.now, True
         database.executescript("DROP TABLE IF EXISTS restored; CREATE TABLE restored (key INTEGER PRIMARY KEY);")
@@ -80,6 +88,10 @@ class Projection:
                 keys = {(event.key,) for event in some if not isinstance(event, e.ProcessDeployed)}  # type: ignore[attr-defined] # all have one
                 database.executemany("INSERT OR IGNORE INTO restored VALUES (?)", keys)
             yield
+        if database.execute(
+            "SELECT 1 FROM restored CROSS JOIN instances USING (key) WHERE state != 'active'"
+        ).fetchone():
+            raise OtherLog
         low, high = key_range(self._partition)
         missing = "+key BETWEEN :low AND :high AND key NOT IN restored"
         with transaction(database):
@@ -95,5 +107,6 @@ class Projection:
                 apply(event)
 
     def _store_position(self, position: int, checksum: int) -> None:
-        self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?)", (self._partition, position, checksum))
+        row = self._partition, position, checksum, self._elements.now
+        self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
         self.position, self.checksum = position, checksum

@@ -17,6 +17,15 @@ if TYPE_CHECKING:
 # Of names, correlation keys and messages, which clients choose.
 _MAX_NAME_LENGTH: Final = 1000
 _MAX_MESSAGE_LENGTH: Final = 4000
+_FORGET_FUTURE: Final = (
+    "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
+    "UPDATE waits SET since = ?1 WHERE since > ?1",
+    "UPDATE workers SET seen_at = ?1 WHERE seen_at > ?1",
+    "DELETE FROM presence WHERE since > ?1",
+    "UPDATE presence SET until = ?1 WHERE until > ?1",
+    "DELETE FROM pace WHERE slot > ?1",
+    "DELETE FROM activity WHERE minute > ?1",
+)
 
 
 class Waits:
@@ -122,6 +131,9 @@ class Waits:
         self._execute(
             "UPDATE messages SET expires_at = expires_at - ? WHERE key BETWEEN ? AND ? AND state = 'buffered'", values
         )
+        # These times were wrong, and nothing would be overdue until they have come.
+        for statement in _FORGET_FUTURE:
+            self._execute(statement, (self._elements.now,))
 
     # Incidents --------------------------------------------------------------------------------------------------------
 
