@@ -63,7 +63,7 @@ class ViewPage:
                 raise
             return {"problem": error.message, "items": []}
 
-    def url(self, name: str, *arguments: object, **query: Any) -> str:
+    def url(self, name: str, /, *arguments: object, **query: Any) -> str:
         """Return the address of one of this cluster's view pages."""
         given = {key: value for key, value in query.items() if value}
         return reverse(f"console:view_{name}", args=[self.cluster.row.pk, *arguments], query=given)
@@ -91,7 +91,7 @@ def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> C
 
     def decorate(view: _View) -> _View:
         @organization_page
-        def signed_in(request: HttpRequest, actor: Actor, cluster_id: UUID, **arguments: Any) -> HttpResponse:
+        def signed_in(request: HttpRequest, actor: Actor, /, cluster_id: UUID, **arguments: Any) -> HttpResponse:
             page = ViewPage(request, actor, selectors.cluster(actor, cluster_id), tab)
             actor.require(permission)
             try:
