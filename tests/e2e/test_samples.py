@@ -53,7 +53,7 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
     install, load, start = shown[f"commands-{sample.slug}"].partition(". ./cluster.env")
     path = f"{tmp_path}/.venv/bin:{VENV}/bin:{os.environ['PATH']}"
     if installs:
-        # Package managers need this machine's settings and caches. The flags let Go reuse what it built for zbctl.
+        # Package managers need this machine's settings and caches. With these flags, Go reuses its build of zbctl.
         shell(install, tmp_path, {**os.environ, "PATH": path, "GOFLAGS": "-trimpath", "CGO_ENABLED": "0"}, 600)
 
     # Clients keep their tokens in the home folder, and Java does not read HOME.
