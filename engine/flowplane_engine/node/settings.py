@@ -7,6 +7,7 @@ import os
 import re
 import sys
 from dataclasses import dataclass, field
+from ipaddress import ip_network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
@@ -25,6 +26,7 @@ PREFIX: Final = "FLOWPLANE_ENGINE_"
 MEGABYTE: Final = 1024 * 1024
 MAX_NODES: Final = 100
 MIN_SECRET_LENGTH: Final = 32
+MAX_ALERT_DELAY_SECONDS: Final = 86_400
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +71,8 @@ class Settings:
     memory_limit_bytes: int
     has_view: bool
     view_disk_bytes: int
+    alert_delay_seconds: int
+    webhook_networks: tuple[str, ...]
     store: StoreSettings | None
     archive_interval_seconds: int
     origin: Origin | None
@@ -119,6 +123,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
     add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
     add("view-disk", "MEGABYTES", "how large its history may grow (%(default)s)", type=_parse_megabytes, default="1024")
+    add("alert-delay", "SECONDS", "a stall opens an alert after this (%(default)s)", type=_parse_delay, default="60")
+    add("webhook-networks", "CIDR,...", "private networks that webhooks may reach (none)", type=_parse_networks)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", "the bucket in that store")
@@ -163,6 +169,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         memory_limit_bytes=args.memory_limit or 0,
         has_view=args.view,
         view_disk_bytes=args.view_disk,
+        alert_delay_seconds=args.alert_delay,
+        webhook_networks=args.webhook_networks or (),
         store=_read_store(parser, args, environment),
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
@@ -252,6 +260,19 @@ def _parse_number(text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number")
     return int(text)
+
+
+def _parse_delay(text: str) -> int:
+    if not 1 <= _parse_number(text) <= MAX_ALERT_DELAY_SECONDS:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number from 1 to {MAX_ALERT_DELAY_SECONDS}")
+    return int(text)
+
+
+def _parse_networks(text: str) -> tuple[str, ...]:
+    try:
+        return tuple(str(ip_network(network)) for network in text.replace(",", " ").split())
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{error}; give networks such as 10.1.0.0/16") from None
 
 
 def _parse_host(text: str) -> Address:

@@ -15,6 +15,8 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from flowplane_engine.children import exit_with_parent
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.layout import VIEW_NODE
@@ -54,7 +56,8 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        self._is_needed = False
+        # Webhooks may have messages waiting, even if nothing is deployed.
+        self._is_needed = (settings.data / protocol.WEBHOOKS_FILE).exists()
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._questions = 0
@@ -67,10 +70,10 @@ class ViewHost:
         """Return the view's part of the node's status."""
         if self._channel is None:
             state = "off" if not self._is_here else "starting" if self._is_needed else "idle"
-            return {"view": state, "unviewed_records": 0}
+            return {"view": state, "unviewed_records": 0, "attention": None}
         positions = self._stored.positions
         behind = sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
-        return {"view": self._stored.state, "unviewed_records": behind}
+        return {"view": self._stored.state, "unviewed_records": behind, "attention": self._stored.attention}
 
     async def ask(self, question: Question) -> Answer:
         """Return the view's answer. Raises `HttpError`."""
@@ -178,6 +181,9 @@ class ViewHost:
         flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
         settings, origin = self._settings, f"{self._origin.timeline} {self._origin.backup}"
         arguments = [str(settings.data / protocol.FOLDER), origin, str(settings.view_disk_bytes)]
+        webhooks_file = str(settings.data / protocol.WEBHOOKS_FILE)
+        alerts = protocol.AlertSettings(webhooks_file, settings.alert_delay_seconds, settings.webhook_networks)
+        arguments.append(msgspec.json.encode(alerts).decode())
         return subprocess.Popen(
             [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, *arguments],
             stdin=connection.fileno(),

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view import protocol
+from flowplane_engine.view.alerts.alerts import Alerts
 from flowplane_engine.view.api.request import View
 from flowplane_engine.view.api.service import answer
 from flowplane_engine.view.channel import Channel
@@ -32,10 +33,11 @@ _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 class ViewProcess:
     """Everything runs in one thread, on one connection to the file."""
 
-    def __init__(self, database: sqlite3.Connection, max_bytes: int) -> None:
+    def __init__(self, database: sqlite3.Connection, max_bytes: int, alert_settings: protocol.AlertSettings) -> None:
         """History is deleted early to keep the file below `max_bytes`."""
         self._database = database
         self._max_bytes = max_bytes
+        self._alert_settings = alert_settings
 
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
@@ -48,13 +50,15 @@ class ViewProcess:
 
     async def _work(self) -> None:
         view = await self._started
-        await asyncio.gather(view.follower.run(), view.repairs.run(), self._keep_up(view))
+        await asyncio.gather(view.follower.run(), view.repairs.run(), view.alerts.run(), self._keep_up(view))
 
     def _follow(self, progress: Progress) -> View:
         if not self._started.done():
             follower = Follower(self._database, progress)
             repairs = RepairRunner(self._database, follower, self._send_command)
-            self._started.set_result(View(self._database, follower, StallFinder(self._database), repairs))
+            stalls = StallFinder(self._database)
+            alerts = Alerts(self._database, follower, stalls, self._alert_settings)
+            self._started.set_result(View(self._database, follower, stalls, repairs, alerts))
         view = self._started.result()
         view.follower.follow(progress)
         return view
@@ -68,7 +72,7 @@ class ViewProcess:
         match request:
             case Progress():
                 positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
-                return protocol.encode(Stored(follower.state, positions))
+                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention))
             case Sightings():
                 self._store_sightings(request, progress)
                 return protocol.encode(Answer(200))

@@ -11,7 +11,16 @@ from flowplane_engine.log.client import LogAccess
 MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
+WEBHOOKS_FILE: Final = "webhooks.json"
 SIGHTING_SECONDS: Final = 5.0
+
+
+class AlertSettings(msgspec.Struct, frozen=True):
+    """How long a stall lasts before its alert opens, and the networks that webhooks may reach besides public ones."""
+
+    webhooks_file: str
+    delay_seconds: int
+    networks: tuple[str, ...]
 
 
 class LogRange(msgspec.Struct, frozen=True):
@@ -39,10 +48,15 @@ class Progress(msgspec.Struct, tag=True):
 
 
 class Stored(msgspec.Struct):
-    """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log."""
+    """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log.
+
+    Attributes:
+        attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
+    """
 
     state: str = "starting"
     positions: dict[int, int] = {}
+    attention: int | None = None
 
 
 class Sightings(msgspec.Struct, tag=True):

@@ -15,6 +15,8 @@ from tests.node.process import ROOT, NodeProcess, run_command
         (["--tls-key", "key.pem"], "must be used together"),
         (["--audience", "shop"], "must be used together"),
         (["--disk-reserve", "1GB"], "not a number of megabytes"),
+        (["--alert-delay", "0"], "not a number from 1 to 86400"),
+        (["--webhook-networks", "10.0.0.1/8"], "give networks such as"),
         (["--tls-key", "no.key", "--tls-certificate", "no.crt"], "certificate cannot be used"),
         (["--token-keys", "no.json", "--audience", "shop"], "no.json cannot be read"),
     ],

@@ -14,6 +14,7 @@ import msgspec
 if TYPE_CHECKING:
     import sqlite3
 
+    from flowplane_engine.view.alerts.alerts import Alerts
     from flowplane_engine.view.follower import Follower
     from flowplane_engine.view.repairs.runner import RepairRunner
     from flowplane_engine.view.stalls.finder import StallFinder
@@ -57,6 +58,7 @@ class View:
     follower: Follower
     stalls: StallFinder
     repairs: RepairRunner
+    alerts: Alerts
 
 
 @dataclass(frozen=True, slots=True)

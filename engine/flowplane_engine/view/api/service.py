@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
-from flowplane_engine.view.api import instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api import alerts, instance, instances, overview, processes, repairs, waits
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
 from flowplane_engine.view.times import to_datetime
@@ -29,6 +29,7 @@ ROUTES: Final[Routes] = {
     **instance.ROUTES,
     **waits.ROUTES,
     **repairs.ROUTES,
+    **alerts.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0

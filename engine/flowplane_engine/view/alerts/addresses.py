@@ -1,0 +1,85 @@
+"""Decides where a webhook may lead: to public addresses, and to the networks that an operator has named.
+
+The ranges are listed here because the answer of `is_global` differs between releases of Python.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+from typing import TYPE_CHECKING, Final, NamedTuple
+from urllib.parse import urlsplit
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+_HTTPS_PORT: Final = 443
+_NOT_PUBLIC: Final = tuple(
+    ip_network(network)
+    for network in (
+        *("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16"),  # this machine and its link
+        *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"),  # private, and carrier-grade NAT
+        "168.63.129.16/32",  # on Azure, the machine's host
+        *("192.0.0.0/24", "192.88.99.0/24", "198.18.0.0/15", "224.0.0.0/3"),  # special use, multicast and reserved
+        *("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32", "3fff::/20"),  # documentation
+        *("2001::/23", "2002::/16"),  # special use with Teredo, and 6to4: these tunnel to any IPv4 address
+    )
+)
+_GLOBAL_UNICAST: Final = ip_network("2000::/3")
+_NAT64: Final = ip_network("64:ff9b::/96")
+_HOST_NAME: Final = re.compile(r"(?=.{1,253}$)([a-z0-9_-]{1,63}\.)*[a-z][a-z0-9-]{0,62}\.?")
+
+
+class Target(NamedTuple):
+    """The parts of a webhook's URL. The `path` includes the query, and is often a secret."""
+
+    host: str
+    port: int
+    path: str
+
+    @property
+    def authority(self) -> str:
+        """The value of the header Host."""
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return host if self.port == _HTTPS_PORT else f"{host}:{self.port}"
+
+    @property
+    def is_address(self) -> bool:
+        """Whether the host needs no lookup."""
+        with suppress(ValueError):
+            ip_address(self.host)
+            return True
+        return False
+
+
+def parse_url(url: str) -> Target:
+    """Return the parts of a URL. Raises `ValueError`, whose message does not repeat it."""
+    if not re.fullmatch(r"[!-\[\]-~]+", url):
+        raise ValueError("The URL must be ASCII without spaces. Use percent-encoding, and Punycode for its host.")
+    try:
+        parts = urlsplit(url)
+        port = _HTTPS_PORT if parts.port is None else parts.port
+    except ValueError:
+        raise ValueError("The URL's host or port is not valid.") from None
+    if parts.scheme != "https":
+        raise ValueError("The URL must begin with https://.")
+    if "@" in parts.netloc or "#" in url:
+        raise ValueError("The URL must have no user, password or fragment. The signature identifies the sender.")
+    target = Target(parts.hostname or "", port, (parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
+    if not port or "%" in target.host or not (target.is_address or _HOST_NAME.fullmatch(target.host)):
+        raise ValueError("The URL's host or port is not valid.")
+    return target
+
+
+def is_allowed(text: str, networks: Iterable[str] = ()) -> bool:
+    """Return whether an IP address is public, or in one of these networks."""
+    address = ip_address(text)
+    if isinstance(address, IPv6Address):
+        address = address.ipv4_mapped or address
+    if any(address in ip_network(network) for network in networks):
+        return True
+    if address in _NAT64:
+        address = IPv4Address(address.packed[-4:])
+    is_unicast = isinstance(address, IPv4Address) or address in _GLOBAL_UNICAST
+    return is_unicast and not any(address in network for network in _NOT_PUBLIC)

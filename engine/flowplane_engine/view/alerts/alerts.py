@@ -1,0 +1,105 @@
+"""Looks for stalls at intervals, and tells the webhooks about the alerts that open and close."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.alerts.deliveries import Deliveries
+from flowplane_engine.view.alerts.judge import Judge
+from flowplane_engine.view.alerts.webhooks import read_webhooks, write_webhooks
+from flowplane_engine.view.follower import ViewState
+from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.store.database import transaction
+from flowplane_engine.view.times import to_ms
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterable
+
+    from flowplane_engine.view.alerts.webhooks import Webhook
+    from flowplane_engine.view.follower import Follower
+    from flowplane_engine.view.protocol import AlertSettings
+    from flowplane_engine.view.stalls.finder import StallFinder
+
+_MAX_INTERVAL_SECONDS: Final = 15.0
+_LOOKS_PER_DELAY: Final = 4
+_DELETION_SECONDS: Final = 3600.0
+
+
+class Alerts:
+    """The alerts, the webhooks by their ids, and their deliveries."""
+
+    def __init__(
+        self, database: sqlite3.Connection, follower: Follower, stalls: StallFinder, settings: AlertSettings
+    ) -> None:
+        self.settings = settings
+        self.judge = Judge(database, settings.delay_seconds)
+        self.deliveries = Deliveries(database, settings.networks)
+        self.webhooks = read_webhooks(Path(settings.webhooks_file))
+        self._database = database
+        self._follower = follower
+        self._stalls = stalls
+        self._senders: dict[str, asyncio.Task[None]] = {}
+        self._have_changed = asyncio.Event()
+
+    def add_webhook(self, webhook: Webhook) -> None:
+        """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
+        self._store({**self.webhooks, webhook.id: webhook})
+        with transaction(self._database):
+            self._announce(self.judge.list_open().values(), [webhook])
+
+    def delete_webhook(self, webhook_id: str) -> None:
+        """Delete a webhook with its queue and log. Raises `OSError`."""
+        self._store({key: webhook for key, webhook in self.webhooks.items() if key != webhook_id})
+        if sender := self._senders.pop(webhook_id, None):
+            sender.cancel()
+        self.deliveries.delete_old(self.webhooks)
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        await asyncio.gather(self._watch(), self._deliver(), self._delete_old())
+
+    def _store(self, webhooks: dict[str, Webhook]) -> None:
+        write_webhooks(Path(self.settings.webhooks_file), list(webhooks.values()))
+        self.webhooks = webhooks
+        self._have_changed.set()
+
+    async def _watch(self) -> None:
+        follower = self._follower
+        while True:
+            await asyncio.sleep(min(self.settings.delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS))
+            is_complete = follower.progress.is_current and follower.state in (ViewState.CURRENT, ViewState.BEHIND)
+            stalls = [*find_own_lag(follower), *(self._stalls.find(follower.as_of) if is_complete else ())]
+            # One transaction, so that no alert changes without its messages.
+            with transaction(self._database):
+                changed = self.judge.judge(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+                self._announce(changed, list(self.webhooks.values()))
+
+    def _announce(self, alerts: Iterable[int], webhooks: list[Webhook]) -> None:
+        for alert in map(self.judge.describe, alerts):
+            kind = "alert.closed" if alert["closed_at"] else "alert.opened"
+            for webhook in webhooks:
+                if webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
+                    self.deliveries.add(webhook, kind, to_ms(alert["closed_at"] or alert["opened_at"]), alert)
+
+    async def _deliver(self) -> None:
+        """Give each webhook a task, so that a slow receiver holds up no other."""
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                while True:
+                    self._have_changed.clear()
+                    for key in self.webhooks.keys() - self._senders.keys():
+                        self._senders[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
+                    await self._have_changed.wait()
+        except ExceptionGroup as group:
+            # The process tells a damaged file by the error itself.
+            raise group.exceptions[0] from None
+
+    async def _delete_old(self) -> None:
+        while True:
+            self.deliveries.delete_old(self.webhooks)
+            self.judge.delete_old(self._follower.progress.now)
+            await asyncio.sleep(_DELETION_SECONDS)
