@@ -110,7 +110,7 @@ backupStore:
   accessKey: ""
   secretKey: ""
   network:
-    # The store's addresses and port. Apart from DNS, this is the only egress allowed by default.
+    # The store's addresses and port. Apart from DNS and webhooks, this is the only egress allowed by default.
     cidr: ""
     port: 443
 
@@ -191,6 +191,11 @@ networkPolicy:
     - ipBlock: {cidr: 169.254.169.254/32}
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
+  webhooks:
+    # From release 1.4.0 on, node 0 may reach port 443 of public addresses, to deliver alerts.
+    enabled: true
+    # Public networks that stay closed. List those of your API server, machines, pods and edge, if they have any.
+    except: []
   # Extra NetworkPolicy egress rules, for example for a service mesh's control plane or more store addresses.
   extraEgress: []
   # Peers that may reach the management port: a list of NetworkPolicyPeer. Leave it empty if you can: the port has no

@@ -7,6 +7,7 @@ import itertools
 import json
 import re
 from collections.abc import Iterator
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from typing import Any
 
@@ -167,6 +168,29 @@ def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[O
             assert all("endPort" not in port for port in rule["ports"])
 
 
+def test_only_node_0_of_a_release_with_a_view_reaches_public_addresses(helm: str) -> None:
+    def find_policies(version: str, webhooks: dict[str, object]) -> list[Object]:
+        objects = render(helm, minimal(release={"version": version}, networkPolicy={"webhooks": webhooks}))
+        return [obj["spec"] for obj in objects if obj["metadata"]["name"] == "webhooks"]
+
+    (policy,) = find_policies("1.4.0", {"except": ["1.2.3.0/24", "2600:1::/32"]})
+    (rule,) = policy["egress"]
+    assert policy["podSelector"]["matchLabels"]["statefulset.kubernetes.io/pod-name"] == "engine-0"
+    assert rule["ports"] == [{"port": 443, "protocol": "TCP"}]
+    blocks = {ip_network(peer["ipBlock"]["cidr"]): [*map(ip_network, peer["ipBlock"]["except"])] for peer in rule["to"]}
+    # The API server rejects an exception outside its block.
+    assert all(closed[0] in block for block, exceptions in blocks.items() for closed in exceptions)
+
+    def is_open(text: str) -> bool:
+        address = ip_address(text)
+        return any(address in block and all(address not in it for it in closed) for block, closed in blocks.items())
+
+    private = ["10.0.0.1", "172.16.0.1", "192.168.0.1", "100.64.0.1", "169.254.169.254", "fd00::1", "2002:a00:1::"]
+    public = ["1.2.4.1", "2600:2::1"]
+    assert [*filter(is_open, [*private, "1.2.3.4", "2600:1::1", *public])] == public
+    assert find_policies("1.3.0", {}) == find_policies("1.4.0", {"enabled": False}) == []
+
+
 def test_only_listed_peers_reach_the_client_port(rendered: dict[str, list[Object]], helm: str) -> None:
     (rule,) = get_object(rendered["minimal"], "NetworkPolicy", "clients")["spec"]["ingress"]
     assert rule == {"from": MINIMAL["networkPolicy"]["clientsFrom"], "ports": [{"port": 26500, "protocol": "TCP"}]}
@@ -268,6 +292,7 @@ REFUSED: list[tuple[Values, str]] = [
     ({"networkPolicy": {"clientsFrom": [{}]}}, "/networkPolicy/clientsFrom/0"),
     ({"networkPolicy": {"clientsFrom": [{"podSelectors": {}}]}}, "podSelectors"),
     ({"networkPolicy": {"dns": []}}, "/networkPolicy/dns"),
+    ({"networkPolicy": {"webhooks": {"except": ["1.2.3.4"]}}}, "/networkPolicy/webhooks/except/0"),
     ({"edge": {"kind": "route"}}, "/edge/kind"),
     ({"updateStrategy": "Recreate"}, "/updateStrategy"),
     ({"card": {"a key": "x"}}, "a key"),

@@ -62,6 +62,43 @@ spec:
   egress:
     {{- toYaml (list (dict "to" (list $pods) "ports" $ports)) | nindent 4 }}
 {{- end }}
+{{- if and (.Values.networkPolicy.webhooks).enabled (include "engine-cluster.hasView" .) }}
+{{- /* The engine refuses the same ranges. */}}
+{{- $closed := list
+  "0.0.0.0/8" "10.0.0.0/8" "100.64.0.0/10" "127.0.0.0/8" "168.63.129.16/32" "169.254.0.0/16" "172.16.0.0/12"
+  "192.0.0.0/24" "192.0.2.0/24" "192.88.99.0/24" "192.168.0.0/16" "198.18.0.0/15" "198.51.100.0/24" "203.0.113.0/24"
+  "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
+}}
+---
+# Only node 0 runs the view, which delivers the alerts.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: webhooks
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "engine-cluster.selector" . | nindent 6 }}
+      statefulset.kubernetes.io/pod-name: engine-0
+  policyTypes: [Egress]
+  egress:
+    - to:
+        {{- range $all := list "0.0.0.0/0" "2000::/3" }}
+        - ipBlock:
+            cidr: {{ $all | quote }}
+            except:
+              {{- range concat $closed ($.Values.networkPolicy.webhooks.except | default list) | uniq }}
+              {{- if eq (contains ":" .) (contains ":" $all) }}
+              - {{ . | quote }}
+              {{- end }}
+              {{- end }}
+        {{- end }}
+      ports:
+        - port: 443
+          protocol: TCP
+{{- end }}
 {{- with .Values.networkPolicy.extraEgress }}
 ---
 apiVersion: networking.k8s.io/v1

@@ -126,6 +126,57 @@ spec:
     - port: 53
       protocol: TCP
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: webhooks
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: network
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: engine-cluster
+      app.kubernetes.io/component: engine
+      flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+      statefulset.kubernetes.io/pod-name: engine-0
+  policyTypes:
+  - Egress
+  egress:
+  - to:
+    - ipBlock:
+        cidr: 0.0.0.0/0
+        except:
+        - 0.0.0.0/8
+        - 10.0.0.0/8
+        - 100.64.0.0/10
+        - 127.0.0.0/8
+        - 168.63.129.16/32
+        - 169.254.0.0/16
+        - 172.16.0.0/12
+        - 192.0.0.0/24
+        - 192.0.2.0/24
+        - 192.88.99.0/24
+        - 192.168.0.0/16
+        - 198.18.0.0/15
+        - 198.51.100.0/24
+        - 203.0.113.0/24
+        - 224.0.0.0/3
+    - ipBlock:
+        cidr: 2000::/3
+        except:
+        - 2001::/23
+        - 2001:db8::/32
+        - 2002::/16
+        - 3fff::/20
+    ports:
+    - port: 443
+      protocol: TCP
+---
 apiVersion: v1
 kind: Secret
 metadata:
