@@ -3,3 +3,9 @@ from django.apps import AppConfig
 
 class ProvisioningConfig(AppConfig):
     name = "provisioning"
+
+    def ready(self) -> None:
+        """Let the mail queue, which knows no clusters, write the mails about them."""
+        from provisioning.services import alert_mails  # noqa: PLC0415 - it imports models
+
+        alert_mails.register_topics()

@@ -37,7 +37,7 @@ from provisioning.enums import (
 from provisioning.placement import LABEL, RegionCapacity
 from provisioning.situation import is_observe_only
 from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
-from tenants.models import Audience, Organization, OwnedByOrganization
+from tenants.models import Audience, Membership, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet
 
@@ -392,6 +392,8 @@ class Cluster(OwnedByOrganization):
     was_healthy = models.BooleanField(default=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
+    # The last known `ObservedCluster.attention`.
+    attention = models.BigIntegerField(default=0, db_default=0, editable=False)
     observed_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed", db_column="seen_at")
     deleted_at = models.DateTimeField(null=True, blank=True)
 
@@ -516,6 +518,24 @@ class BackupQuerySet(OrganizationQuerySet["Backup"]):
     def taken(self) -> BackupQuerySet:
         """Exclude pinned backups. Their data is older than their rows, so none counts as the newest backup."""
         return self.filter(as_of=None)
+
+
+class AlertSubscription(OwnedByOrganization):
+    """A member's wish for a mail when a cluster needs attention, and when it is well again."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    cluster = models.ForeignKey(Cluster, on_delete=models.CASCADE, related_name="+", db_index=False)
+    # Without a constraint, because the previous release deletes members and does not know this table.
+    membership = models.ForeignKey(Membership, on_delete=models.CASCADE, related_name="+", db_constraint=False)
+    # The cluster's `attention` at the last mail.
+    mailed_attention = models.BigIntegerField(default=0, db_default=0)
+    mailed_at = models.DateTimeField(null=True, blank=True)
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["cluster", "membership"], name="alert_subscription_once")]
+
+    def __str__(self) -> str:
+        return f"Alerts of cluster {self.cluster_id}"
 
 
 class Backup(OwnedByOrganization):

@@ -257,6 +257,8 @@ class ObservedCluster:
         keeps_previous: rollback data from before a restore or an upgrade exists.
         damage: a message about unreadable data that keeps the engine from starting, or "".
         archive_failure: why the engine's last attempt to archive its log failed, or "".
+        attention: 0 if the view has no open alert, otherwise a number that is higher for a later alert. None if the
+            view cannot tell. It is all that Flowplane learns about alerts.
         waits_for: a message that says what the cluster is waiting for, or "".
         endpoint: the address for clients; None until the cluster has one.
         age_seconds: the age of this observation; 0 if it is fresh.
@@ -281,6 +283,7 @@ class ObservedCluster:
     keeps_previous: bool = False
     damage: str = ""
     archive_failure: str = ""
+    attention: int | None = None
     waits_for: str = ""
     endpoint: Endpoint | None = None
     age_seconds: float = 0.0

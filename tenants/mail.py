@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import Enum, auto
@@ -64,6 +65,18 @@ class RenderedMail:
     body: str
 
 
+@dataclass(frozen=True, slots=True)
+class MailTopic:
+    """What a mail of a higher layer is about: its name, and the path of its page."""
+
+    name: str
+    path: str
+
+
+# Higher layers add their kinds at startup. A function returns None if the mail is obsolete.
+TOPIC_FINDERS: dict[str, Callable[[OutgoingMail], MailTopic | None]] = {}
+
+
 def deliver(mail_id: UUID) -> bool:
     """Send a queued mail if it is due and unclaimed, and return whether it was sent. Calls the mail server.
 
@@ -100,11 +113,16 @@ def backlog() -> QuerySet[OutgoingMail]:
 
 def render(row: OutgoingMail) -> RenderedMail | None:
     """Render a mail, or return None if it is obsolete: address confirmed, invitation revoked or account deleted."""
-    link = _LINKS.get(MailKind(row.kind), _no_link)(row)
+    if row.kind in TOPIC_FINDERS:
+        topic = TOPIC_FINDERS[row.kind](row)
+        link = _absolute(topic.path) if topic else None
+    else:
+        topic, link = None, _LINKS.get(MailKind(row.kind), _no_link)(row)
     if link is None:
         return None
     context = {
         "link": link,
+        "topic": topic,
         "address": row.address,
         "public_url": settings.PUBLIC_URL,
         "notice": _NOTICES.get(row.subject_id, "the way you sign in was changed"),

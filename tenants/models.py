@@ -269,6 +269,8 @@ class MailKind(models.TextChoices):
     UNKNOWN_ACCOUNT = "unknown_account"
     INVITATION = "invitation"
     SECURITY_NOTICE = "security_notice"
+    NEEDS_ATTENTION = "needs_attention"
+    WELL_AGAIN = "well_again"
 
 
 class OutgoingMail(models.Model):

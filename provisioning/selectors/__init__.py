@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provisioning.selectors.alerts import gets_alert_mails
 from provisioning.selectors.archives import (
     ArchiveSource,
     PointInTime,
@@ -72,6 +73,7 @@ __all__ = [
     "desired_of",
     "due_clusters",
     "former_engine_of",
+    "gets_alert_mails",
     "last_observed",
     "latest_rollout",
     "load_backup_situation",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
 from provisioning.services.clusters import (
     Preview,
@@ -60,6 +61,7 @@ __all__ = [
     "resume_cluster",
     "retry_operation",
     "revoke_access",
+    "set_alert_mails",
     "start_on_new_engine",
     "stop_former_engine",
     "suspend_cluster",

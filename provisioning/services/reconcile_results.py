@@ -165,6 +165,8 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields["observed_generation"] = row.spec_generation
     if observed is not None and observed.endpoint is not None:
         fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
+    if observed is not None and observed.attention is not None:
+        fields["attention"] = observed.attention
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
     if is_start:
         fields |= _start_backoff_fields(inputs)

@@ -22,7 +22,7 @@ def queue_mail(
     """Queue a mail. Neither the row nor the task message contains its text.
 
     Args:
-        subject_id: what the mail refers to besides its user or invitation: an address id or a notice name.
+        subject_id: what the mail refers to besides its user or invitation: the id of a row, or a notice name.
     """
     row = OutgoingMail(kind=kind.value, address=address, user=user, invitation=invitation, subject_id=subject_id)
     row.save(force_insert=True)

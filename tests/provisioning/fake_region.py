@@ -74,6 +74,7 @@ class FakeRegion:
         damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
         failing: the tasks that fail: "backup", "restore".
         archive_failure: why every engine fails to archive its log.
+        attention: what every view reports about its alerts.
         age_seconds: the age of every observation.
         store: the backup store. The verb for its faults is "store".
     """
@@ -91,6 +92,7 @@ class FakeRegion:
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
     archive_failure: str = ""
+    attention: int | None = None
     age_seconds: float = 0.0
     jwks: Mapping[str, Any] | None = None
     region_record: Mapping[str, Any] = field(default_factory=dict)
@@ -139,6 +141,7 @@ class FakeRegion:
             else "",
             drift=cluster.drift,
             archive_failure=self.archive_failure,
+            attention=self.attention,
         )
 
     @staticmethod

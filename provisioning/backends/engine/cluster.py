@@ -9,6 +9,7 @@ from provisioning.spec import DesiredSize, TaskState
 
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0
+VIEW_NODE = 0
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 

@@ -16,6 +16,9 @@ from provisioning.spec import BackupRef, DesiredData, TaskState
 # A node responds within milliseconds, even under load.
 TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
 
+# The largest number that the database stores.
+_MAX_ATTENTION = 2**63 - 1
+
 DAMAGED_EXIT = 6
 DAMAGE_MESSAGE = "The engine cannot read its data: files on the region's disk are damaged or missing."
 # Exit status -> (the code at the end of the node's last log line, the cause).
@@ -123,12 +126,14 @@ class NodeReport:
         keeps_previous: it keeps rollback data from a restore or an upgrade.
         healthy_partitions: how many partitions accept commands, as far as this node can see.
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
+        attention: as in `ObservedCluster`. Only the node that runs the view reports it.
     """
 
     status: NodeStatus
     keeps_previous: bool = False
     healthy_partitions: int = 0
     archive_failure: str = ""
+    attention: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,7 +160,10 @@ class Node:
             healthy_partitions = int(body.get("healthy_partitions", status is NodeStatus.SERVING))
             code = body.get("archive_failure")
             archive_failure = _ARCHIVE_FAILURES.get(code, _OTHER_ARCHIVE_FAILURE) if code else ""
-            return NodeReport(status, body.get("keeps_previous") is True, healthy_partitions, archive_failure)
+            number = body.get("attention")
+            attention = number if type(number) is int and 0 <= number <= _MAX_ATTENTION else None
+            keeps_previous = body.get("keeps_previous") is True
+            return NodeReport(status, keeps_previous, healthy_partitions, archive_failure, attention)
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
 

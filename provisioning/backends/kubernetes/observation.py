@@ -6,7 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from provisioning.backends.engine.cluster import BACKUP_NODE, choose_message, is_majority_damaged, least_advanced
+from provisioning.backends.engine.cluster import (
+    BACKUP_NODE,
+    VIEW_NODE,
+    choose_message,
+    is_majority_damaged,
+    least_advanced,
+)
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
 from provisioning.backends.kubernetes.kinds import Object, meta
 from provisioning.backends.kubernetes.node_states import NodeState
@@ -88,6 +94,7 @@ class Observation:
             keeps_previous=self._keeps_previous,
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
             archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
+            attention=self._state(VIEW_NODE).report.attention,
             waits_for=self._waits_for() or data_detail or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
             observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from provisioning.backends.engine.cluster import BACKUP_NODE, choose_message, is_majority_damaged, least_advanced
+from provisioning.backends.engine.cluster import (
+    BACKUP_NODE,
+    VIEW_NODE,
+    choose_message,
+    is_majority_damaged,
+    least_advanced,
+)
 from provisioning.backends.engine.node import (
     DAMAGE_MESSAGE,
     DAMAGED_EXIT,
@@ -35,6 +41,7 @@ class _NodeState:
     data: TaskState = TaskState.DONE
     data_detail: str = ""
     archive_failure: str = ""
+    attention: int | None = None
     waits_for: str = ""
     last_exit: str = ""
     age_seconds: float = 0.0
@@ -73,6 +80,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
         archive_failure=max(state.archive_failure for state in states),
+        attention=next((state.attention for state in states if state.node.node_id == VIEW_NODE), None),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
@@ -145,6 +153,7 @@ def _observe_running(
         replace(node, running=True, responds=responds, healthy=is_healthy),
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
         archive_failure=report.archive_failure,
+        attention=report.attention,
         waits_for=report.status.message,
         last_exit=record.last_exit,
         age_seconds=age_seconds,

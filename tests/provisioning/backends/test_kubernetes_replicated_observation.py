@@ -52,6 +52,10 @@ def test_one_node_reports_a_failing_archive_for_all() -> None:
     assert observe(SERVING, failing, SERVING).archive_failure == "The store is down."
 
 
+def test_node_0_says_whether_the_cluster_needs_attention() -> None:
+    assert observe(NodeState(replace(SERVING.report, attention=7)), SERVING, SERVING).attention == 7
+
+
 def test_cluster_is_unavailable_while_a_partition_has_no_leader() -> None:
     observed = observe(*(NodeState(NodeReport(NodeStatus.SERVING, healthy_partitions=count)) for count in (1, 2, 0)))
 

@@ -73,9 +73,9 @@ def report(harness, monkeypatch):
     """Return a function that saves a node's status, as the watch process does."""
     monkeypatch.setattr(status, "FRESH_SECONDS", 600)
 
-    def save(cluster, node_id, state=NodeStatus.SERVING, partitions=3, archive_failure=""):
+    def save(cluster, node_id, state=NodeStatus.SERVING, partitions=3, **fields):
         process = harness.record(cluster, node_id).process
-        reported = NodeReport(state, healthy_partitions=partitions, archive_failure=archive_failure)
+        reported = NodeReport(state, healthy_partitions=partitions, **fields)
         status.save_report(harness.node(cluster, node_id), process, reported)
 
     return save
@@ -374,6 +374,12 @@ def test_a_failing_archive_is_observed_through_the_saved_status(harness, running
     report(running, 1, archive_failure="The store is down.")
 
     assert harness.backend.observe(running).archive_failure == "The store is down."
+
+
+def test_node_0_says_whether_the_cluster_needs_attention(harness, running, report):
+    report(running, 0, attention=7)
+
+    assert harness.backend.observe(running).attention == 7
 
 
 def test_the_watch_reports_the_exit_of_any_node(harness, running):

@@ -20,3 +20,10 @@ def test_a_failing_archive_is_described_and_leaves_the_node_healthy(fields, caus
     response = SimpleNamespace(content={"state": "serving", "reason": "", **fields})
     report = Node(SimpleNamespace(request=lambda *_, **__: response)).report()
     assert (report.status, report.archive_failure) == (NodeStatus.SERVING, cause)
+
+
+@pytest.mark.parametrize(("sent", "read"), [(0, 0), (7, 7), (None, None), ("order 7", None), (-1, None), (2**63, None)])
+def test_only_a_number_is_read_about_alerts(sent, read):
+    response = SimpleNamespace(content={"state": "serving", "reason": "", "attention": sent})
+    report = Node(SimpleNamespace(request=lambda *_, **__: response)).report()
+    assert (report.status, report.attention) == (NodeStatus.SERVING, read)

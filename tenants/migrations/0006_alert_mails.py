@@ -1,0 +1,29 @@
+"""Adds the two kinds of mail about a cluster's alerts."""
+
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    dependencies = [
+        ("tenants", "0005_token_version"),
+    ]
+
+    operations = [
+        migrations.AlterField(
+            model_name="outgoingmail",
+            name="kind",
+            field=models.CharField(
+                choices=[
+                    ("confirm_address", "Confirm Address"),
+                    ("already_registered", "Already Registered"),
+                    ("reset_password", "Reset Password"),
+                    ("unknown_account", "Unknown Account"),
+                    ("invitation", "Invitation"),
+                    ("security_notice", "Security Notice"),
+                    ("needs_attention", "Needs Attention"),
+                    ("well_again", "Well Again"),
+                ],
+                max_length=24,
+            ),
+        ),
+    ]
