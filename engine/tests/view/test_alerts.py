@@ -37,7 +37,7 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         slow = add_webhook(client, receiver.url("/slow"))
         hook = add_webhook(client, receiver.url("/hidden"), name="Ops", reasons=["incident"], processes=["process"])
         add_webhook(client, receiver.url("/filtered"), reasons=["no_worker"])
-        add_webhook(client, receiver.url("/filtered"), processes=["other"])
+        add_webhook(client, receiver.url("/filtered"), name="Other", processes=["other"])
 
         def received(count):
             wait_until(lambda: len(receiver.verify("/hidden", hook["secret"])) >= count, lambda: node.errors)
@@ -112,8 +112,10 @@ def test_wrong_requests_are_refused_and_webhooks_start_the_view(tmp_path, receiv
         assert_refused(create(url=receiver.url("/hook", "127.0.0.2")), 400, "not public")
         assert_refused(create(reasons=["boredom"]), 400, "reasons")
         assert_refused(create(secret="mine"), 400, "secret")
-        hooks = [result_of(create())["id"] for _ in range(10)]
-        assert_refused(create(), 409, "at most 10")
+        hooks = [result_of(create(name=str(number)))["id"] for number in range(9)]
+        assert_refused(create(name="0"), 409, "exists")
+        hooks.append(result_of(create())["id"])
+        assert_refused(create(name="10"), 409, "at most 10")
         for route in ("POST webhooks", "DELETE webhooks/1", "POST webhooks/1/test", "POST deliveries/1/replay"):
             assert_refused(client.request(*route.split(), token=reader), 403, "workflows:write")
         for route in ("DELETE webhooks/1", "POST webhooks/1/test", "POST deliveries/1/replay"):

@@ -83,7 +83,7 @@ def _writing_webhooks() -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        detail = f"The webhooks cannot be stored: {error.strerror}. Check the cluster's disk, and try again."
+        detail = f"The webhooks cannot be stored: {error.strerror}. Nothing was changed. Check the cluster's disk."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE") from None
 
 
@@ -112,6 +112,10 @@ def _create_webhook(request: ViewRequest) -> Json:
         processes=tuple(dict.fromkeys(body.processes)),
         created_at=request.view.follower.progress.now,
     )
+    # This makes it safe to repeat a request whose response was lost.
+    if any((other.name, other.url) == (webhook.name, webhook.url) for other in alerts.webhooks.values()):
+        detail = "A webhook with this name and URL exists. Choose another name, or delete it to get a new secret."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with _writing_webhooks():
         alerts.add_webhook(webhook)
     return _describe_webhook(request, webhook) | {"secret": webhook.secret}
