@@ -4,10 +4,11 @@ import json
 from urllib.parse import urlencode
 
 from flowplane_engine.node.records import StoredBatch
+from flowplane_engine.view.alerts.alerts import Alerts
 from flowplane_engine.view.api.request import View
 from flowplane_engine.view.api.service import answer
 from flowplane_engine.view.follower import Follower
-from flowplane_engine.view.protocol import LogRange, Progress, Question
+from flowplane_engine.view.protocol import AlertSettings, LogRange, Progress, Question
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.store.database import open_database
@@ -26,7 +27,9 @@ class ViewScenario(Scenario):
         self.position = 0
         follower = Follower(self.database, Progress(now, True, {1: LogRange(1, 0, "")}, None, 2**40))
         repairs = RepairRunner(self.database, follower, None)
-        self.view = View(self.database, follower, StallFinder(self.database), repairs)
+        stalls = StallFinder(self.database)
+        alerts = Alerts(self.database, follower, stalls, AlertSettings("no/webhooks.json", 60, ()))
+        self.view = View(self.database, follower, stalls, repairs, alerts)
         super().__init__(*files, now=now, checks_each_command=False)
 
     @property
