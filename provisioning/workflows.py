@@ -9,6 +9,7 @@ no row at that point, and the client's timeouts end the call before the database
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from typing import Any
@@ -28,8 +29,10 @@ from tenants.actor import Actor
 from tenants.roles import Permission
 
 REPAIR_TYPES = ("retry", "cancel", "set_variables", "move", "migrate")
+STALL_REASONS = ("incident", "no_worker", "overdue_timer", "unmatched_message", "long_wait", "lagging_view")
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
+_WEBHOOK_ID = re.compile("wh_[0-9a-f]{16}")
 _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.BAD_REQUEST: InvalidRequest,
     HTTPStatus.NOT_FOUND: NotFound,
@@ -51,8 +54,8 @@ _NOT_ACCEPTED = (
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
 )
 _UNCONFIRMED = (
-    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs before you send "
-    "it again."
+    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs or alerts "
+    "before you send it again."
 )
 
 
@@ -112,8 +115,50 @@ def rebuild_view(*, actor: Actor, cluster: ClusterDetail) -> dict[str, Any]:
     return answer
 
 
+def create_webhook(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Create a webhook, and return it with its secret. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action = "cluster.webhook_created"
+    webhook = _change(actor, cluster, "webhooks", _encode(body), action=action, known={})
+    audit.record(actor, action=action, target=cluster.row, changes=_name_webhook(webhook["id"]))
+    return webhook
+
+
+def delete_webhook(*, actor: Actor, cluster: ClusterDetail, webhook_id: str) -> None:
+    """Delete a webhook with its deliveries. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action, known = "cluster.webhook_deleted", _name_webhook(webhook_id)
+    _change(actor, cluster, f"webhooks/{webhook_id}", b"{}", action=action, known=known, method="DELETE")
+    audit.record(actor, action=action, target=cluster.row, changes=known)
+
+
+def send_webhook_test(*, actor: Actor, cluster: ClusterDetail, webhook_id: str) -> dict[str, Any]:
+    """Queue a test message, and return its delivery. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action, known = "cluster.webhook_tested", _name_webhook(webhook_id)
+    delivery = _change(actor, cluster, f"webhooks/{webhook_id}/test", b"{}", action=action, known=known)
+    audit.record(actor, action=action, target=cluster.row, changes=known)
+    return delivery
+
+
+def replay_delivery(*, actor: Actor, cluster: ClusterDetail, delivery_id: int) -> dict[str, Any]:
+    """Queue a delivery's message again, and return the pending delivery. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action = "cluster.delivery_replayed"
+    delivery = _change(actor, cluster, f"deliveries/{delivery_id:d}/replay", b"{}", action=action, known={})
+    audit.record(actor, action=action, target=cluster.row, changes=_name_webhook(delivery["webhook_id"]))
+    return delivery
+
+
+def _name_webhook(webhook_id: str) -> audit.Changes:
+    """Return all that the audit trail may know of a webhook. Raises `NotFound` for any text but a generated id."""
+    if not _WEBHOOK_ID.fullmatch(webhook_id):
+        raise NotFound("This cluster has no such webhook.")
+    return {"webhook": (None, webhook_id)}
+
+
 def _change(
-    actor: Actor, cluster: ClusterDetail, path: str, body: bytes, *, action: str, known: audit.Changes
+    actor: Actor, cluster: ClusterDetail, path: str, body: bytes, *, action: str, known: audit.Changes, method: str = "POST"
 ) -> dict[str, Any]:
     """Send a request that no rollback can undo. Audit it here if its outcome stays unknown."""
     # A database that cannot take the audit event must refuse now, while nothing has changed.
@@ -121,7 +166,7 @@ def _change(
         audit.record(actor, action=action, target=cluster.row)
         transaction.set_rollback(True)
     try:
-        return _send(actor, cluster, "POST", path, body, is_change=True)
+        return _send(actor, cluster, method, path, body, is_change=True)
     except OutcomeUnknown:
         audit.record(actor, action=action, target=cluster.row, changes={**known, "confirmed": (None, False)})
         raise

@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from django.urls import path
 
-from console.workflows import instances, lists, overview, repairs
+from console.workflows import alerts, instances, lists, overview, repairs
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
 urlpatterns = [
     path(f"{_VIEW}/overview", overview.overview, name="view_overview"),
     path(f"{_VIEW}/attention", overview.attention, name="view_attention"),
+    path(f"{_VIEW}/alerts", alerts.alert_list, name="view_alerts"),
+    path(f"{_VIEW}/alerts/mails", alerts.mails, name="view_alert_mails"),
+    path(f"{_VIEW}/alerts/webhooks/new", alerts.webhook_new, name="view_webhook_new"),
+    path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/test", alerts.webhook_test, name="view_webhook_test"),
+    path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/delete", alerts.webhook_delete, name="view_webhook_delete"),
+    path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
     path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),

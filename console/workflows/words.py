@@ -28,6 +28,7 @@ STATES = {
         "late": ("", "Too late"),
         "unmatched": ("waits", "Not received"),
     },
+    "alert": {"open": ("waits", "Open"), "closed": ("done", "Closed")},
     "repair": {"running": ("moves", "In progress"), "done": ("done", "Done"), "stopped": ("", "Stopped")},
     "outcome": {
         "failed": ("stops", "Failed"),

@@ -1,0 +1,132 @@
+"""A cluster's alerts: the member's own mails, the webhooks, and their deliveries."""
+
+from __future__ import annotations
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
+
+from common.errors import ControlPlaneError, NotFound
+from console.views.common import status_of
+from console.workflows.page import Json, ViewPage, view_page
+from provisioning import selectors, services, workflows
+from provisioning.errors import ViewUnavailable
+from tenants.roles import Permission
+
+_REASONS = {
+    "incident": "Incidents",
+    "no_worker": "Jobs without a worker",
+    "overdue_timer": "Overdue timers",
+    "unmatched_message": "Messages that reach no instance",
+    "long_wait": "Unusually long waits",
+    "lagging_view": "A view that lags",
+}
+_MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
+_LATEST_ALERTS = 10
+_DELIVERIES_PER_PAGE = 20
+
+
+class WebhookForm(forms.Form):
+    """A new webhook."""
+
+    url = forms.CharField(
+        label="URL",
+        max_length=2000,
+        help_text="HTTPS, with a public address. Afterwards only its host is shown.",
+        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
+        error_messages={"required": "Enter a URL."},
+    )
+    name = forms.CharField(max_length=100, required=False, help_text="Each message has it, to tell clusters apart.")
+    reasons = forms.MultipleChoiceField(
+        label="Only for",
+        choices=list(_REASONS.items()),
+        required=False,
+        widget=forms.CheckboxSelectMultiple,
+        help_text="Without a choice, the webhook gets all of these.",
+    )
+    processes = forms.CharField(label="Only in these processes", required=False, help_text="IDs, separated by commas.")
+
+    def clean_processes(self) -> list[str]:
+        """Return the ids."""
+        return str(self.cleaned_data["processes"]).replace(",", " ").split()
+
+
+@require_GET
+@view_page("alerts")
+def alert_list(page: ViewPage) -> HttpResponse:
+    """Show the page. Mails can be turned off while the view has no answer."""
+    context: Json = {"is_subscribed": selectors.gets_alert_mails(page.actor, page.cluster.row.pk)}
+    try:
+        context |= _ask_all(page)
+    except ViewUnavailable as error:
+        context["problem"] = error.message
+    return page.render("alerts", context)
+
+
+@require_POST
+@view_page("alerts")
+def mails(page: ViewPage) -> HttpResponse:
+    """Turn the member's own mails on or off."""
+    is_subscribed = page.request.POST.get("is_subscribed") == "true"
+    services.set_alert_mails(actor=page.actor, cluster_id=page.cluster.row.pk, is_subscribed=is_subscribed)
+    return redirect(page.url("alerts"))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_new(page: ViewPage) -> HttpResponse:
+    """Create a webhook, and show its secret once."""
+    data = page.request.POST if page.request.method == "POST" else None
+    form = WebhookForm(data, initial={"name": page.cluster.row.name})
+    if form.is_valid():
+        try:
+            webhook = workflows.create_webhook(actor=page.actor, cluster=page.cluster, body=form.cleaned_data)
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            return page.render("webhook_secret", {"webhook": webhook})
+    return page.render("webhook_new", {"form": form}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
+    """Confirm the deletion of a webhook."""
+    if page.request.method == "POST":
+        workflows.delete_webhook(actor=page.actor, cluster=page.cluster, webhook_id=webhook_id)
+        messages.success(page.request, "The webhook was deleted.")
+        return redirect(page.url("alerts"))
+    webhook = next((it for it in page.ask("webhooks")["items"] if it["id"] == webhook_id), None)
+    if webhook is None:
+        raise NotFound("This cluster has no such webhook.")
+    return page.render("webhook_delete", {"webhook": webhook})
+
+
+@require_POST
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_test(page: ViewPage, webhook_id: str) -> HttpResponse:
+    """Send a test."""
+    workflows.send_webhook_test(actor=page.actor, cluster=page.cluster, webhook_id=webhook_id)
+    return redirect(f"{page.url('alerts')}#deliveries")
+
+
+@require_POST
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def replay(page: ViewPage, delivery_id: int) -> HttpResponse:
+    """Send a delivery's message again."""
+    workflows.replay_delivery(actor=page.actor, cluster=page.cluster, delivery_id=delivery_id)
+    return redirect(f"{page.url('alerts')}#deliveries")
+
+
+def _ask_all(page: ViewPage) -> Json:
+    webhooks, query = page.ask("webhooks")["items"], page.request.GET
+    for webhook in webhooks:
+        webhook["reasons"] = [_REASONS.get(reason, reason) for reason in webhook["reasons"]]
+    names = {webhook["id"]: webhook["name"] for webhook in webhooks}
+    wanted = {name: query.get(name) for name in ("webhook", "state", "cursor")}
+    deliveries = page.ask_part("deliveries", limit=str(_DELIVERIES_PER_PAGE), **wanted)
+    for row in deliveries["items"]:
+        row |= {"webhook_name": names.get(row["webhook_id"], ""), "title": _MESSAGES.get(row["type"], row["type"])}
+    return {"webhooks": webhooks, "deliveries": deliveries, "alerts": page.ask("alerts", limit=str(_LATEST_ALERTS))}
