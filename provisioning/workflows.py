@@ -158,7 +158,14 @@ def _name_webhook(webhook_id: str) -> audit.Changes:
 
 
 def _change(
-    actor: Actor, cluster: ClusterDetail, path: str, body: bytes, *, action: str, known: audit.Changes, method: str = "POST"
+    actor: Actor,
+    cluster: ClusterDetail,
+    path: str,
+    body: bytes,
+    *,
+    action: str,
+    known: audit.Changes,
+    method: str = "POST",
 ) -> dict[str, Any]:
     """Send a request that no rollback can undo. Audit it here if its outcome stays unknown."""
     # A database that cannot take the audit event must refuse now, while nothing has changed.

@@ -57,6 +57,8 @@ class ViewEngine:
     def __init__(self, folder):
         self.port, self.audience_id = free_port(), uuid.uuid4()
         self._folder, self._issuer = folder, Issuer()
+        # The view accepts the name, and then refuses to connect to its address.
+        self.webhook_url = f"https://localhost:{self.port}/hidden"
 
     @contextmanager
     def running(self):
@@ -70,6 +72,7 @@ class ViewEngine:
             "tls-key": key,
             "token-keys": self._folder / "keys.json",
             "audience": f"{self.audience_id}/1",
+            "alert-delay": 1,
         }
         program = provide_engine(locate().cache) / "flowplane-engine"
         with subprocess.Popen([program, *(f"--{name}={value}" for name, value in options.items())]) as process:
@@ -117,6 +120,14 @@ class ViewEngine:
         body = {"type": process_id, "worker": "packer", "timeout": 60_000, "maxJobsToActivate": 1}
         (job,) = self.command("jobs/activation", body)["jobs"]
         self.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": "out of boxes"})
+
+    def add_webhook(self):
+        """Make a new webhook the only one, send it a test, and return the ids of both."""
+        for webhook in self.request("GET", "/view/v1/webhooks").json()["items"]:
+            self.request("DELETE", f"/view/v1/webhooks/{webhook['id']}")
+        webhook_id = self.request("POST", "/view/v1/webhooks", json={"url": self.webhook_url}).json()["id"]
+        delivery = self.request("POST", f"/view/v1/webhooks/{webhook_id}/test").json()
+        return {"webhook_id": webhook_id, "delivery_id": str(delivery["id"])}
 
     def wait_for_view(self):
         wait_for(self._has_view, seconds=60, what="The engine's view")

@@ -36,6 +36,7 @@ _VIEW_PAGES = (
     ("Messages", "view_messages"),
     ("Timers", "view_timers"),
     ("Repairs", "view_repairs"),
+    ("Alerts and webhooks", "view_alerts"),
 )
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 

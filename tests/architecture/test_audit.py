@@ -70,6 +70,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
     "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
+    "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
@@ -105,6 +106,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.wait_for_view()  # an earlier route may have rebuilt it
         repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
         ids |= {"repair_id": str(repair.json()["id"])}
+        ids |= engine.add_webhook()
     elif action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
         operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=action == "force")
         Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable")
@@ -121,6 +123,11 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids
+
+
+def webhook_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
+    """Return the fields of a route that creates a webhook. Its URL must be the test's own."""
+    return {"url": engine.webhook_url, "name": "more"} if route.pattern.endswith(("webhooks", "webhooks/new")) else {}
 
 
 def events_except(known: set[Any]) -> list[AuditEvent]:
@@ -156,6 +163,7 @@ def test_api_change_records_one_event(
         with rolled_back():
             ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
+            body = body | webhook_for(route, view_engine)
             response = getattr(client, method)(route.address(ids), body, format="json")
             assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
             assert_one_event(events_except(before), alice, response)
@@ -175,6 +183,7 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            confirmation |= webhook_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)

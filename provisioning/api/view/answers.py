@@ -147,3 +147,23 @@ REPAIR = _answer(_REPAIR)
 OUTCOMES = _answer(_page(_shape("Outcome", "instance_key state message?")))
 DRY_RUN = _answer(_shape("DryRun", "instance_count"))
 REBUILD = _answer(_shape("Rebuild"))
+
+_WEBHOOK = _shape(
+    "Webhook",
+    "id name origin created_at pending_count failed_count",
+    reasons=serializers.ListField(child=serializers.CharField()),
+    processes=serializers.ListField(child=serializers.CharField()),
+)
+_DELIVERY = _shape(
+    "Delivery",
+    "webhook_id message_id type state created_at attempts attempted_at? next_attempt_at? error?",
+    id=serializers.IntegerField(),
+    alert_id=serializers.IntegerField(allow_null=True),
+    status=serializers.IntegerField(allow_null=True, help_text="The HTTP status of the last attempt."),
+)
+ALERTS = _answer(_page(_shape("Alert", "state opened_at closed_at?", id=serializers.IntegerField(), stall=_STALL())))
+WEBHOOKS = _answer(_shape("Webhooks", "total", items=_WEBHOOK(many=True)))
+NEW_WEBHOOK = _answer(_shape("CreatedWebhook", "secret", base=_WEBHOOK))
+DELIVERIES = _answer(_page(_DELIVERY))
+DELIVERY = _answer(_DELIVERY)
+DELIVERY_WITH_BODY = _answer(_shape("DeliveryWithBody", base=_DELIVERY, body=serializers.DictField()))

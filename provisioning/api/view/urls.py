@@ -6,7 +6,7 @@ from typing import Any
 
 from django.urls import URLPattern, path
 
-from provisioning.api.view import answers, requests, views
+from provisioning.api.view import alerts, answers, requests, views
 from tenants.roles import Permission
 
 _INSTANCE = "instances/{instance_key}"
@@ -48,4 +48,12 @@ urlpatterns = [
     _ask(f"{_REPAIR}/instances", "list_outcomes", "List a repair's instances", answers.OUTCOMES, requests.OutcomeQuery),
     path("repairs/<str:repair_id>/stop", views.StopRepairView.as_view()),
     path("rebuild", views.RebuildView.as_view()),
+    _ask("alerts", "list_alerts", "List alerts, the newest first", answers.ALERTS, alerts.AlertQuery),
+    path("alert-mails", alerts.AlertMailsView.as_view()),
+    path("webhooks", alerts.WebhooksView.as_view()),
+    path("webhooks/<str:webhook_id>", alerts.WebhookView.as_view()),
+    path("webhooks/<str:webhook_id>/test", alerts.WebhookTestView.as_view()),
+    _ask("deliveries", "list_deliveries", "List the deliveries to webhooks", answers.DELIVERIES, alerts.DeliveryQuery),
+    _ask("deliveries/{delivery_id}", "get_delivery", "Read a delivery with its message", answers.DELIVERY_WITH_BODY),
+    path("deliveries/<str:delivery_id>/replay", alerts.ReplayView.as_view()),
 ]

@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.django_db, pytest.mark.engine]
 ROUTES = [
     route
     for file in sorted(SOURCE.glob("flowplane_engine/view/api/*.py"))
-    for route in re.findall(r'"((?:GET|POST) [^"]+)": _', file.read_text())
+    for route in re.findall(r'"((?:GET|POST|DELETE) [^"]+)": _', file.read_text())
 ]
 DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"
 CANCEL = {"type": "cancel"}
@@ -94,6 +94,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     done = repair(client, view, {"type": "set_variables", "variables": {"paid": True}}, instances=[key])
     definition_key = read(client, f"{view}/instances/{key}")["definition_key"]
     ids = {"instance_key": key, "process_id": process, "repair_id": done["id"], "definition_key": definition_key}
+    wait_until(lambda: read(client, f"{view}/alerts")["items"])
+    ids |= view_engine.add_webhook()
     document = SchemaGenerator().get_schema(public=True)
     served = {
         f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
