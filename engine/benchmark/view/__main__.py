@@ -23,7 +23,7 @@ def measure_stalls(_program: list[str], _folder: Path) -> list[Figure]:
     """Judge the finder on cases that nobody has seen yet."""
     first = len(FAMILIES) * (len(TUNING_SEEDS) + secrets.randbelow(100_000))
     score = judge(range(first, first + CASES))
-    method = f"{CASES:,} cases of {len(FAMILIES)} families, seeds from {first}: {score.right} right, {len(score.false)} false"
+    method = f"{CASES:,} cases, seeds from {first}: {score.right} right, {len(score.false)} false"
     return [
         Figure("stalls: precision", score.precision, 0.95, "", method, is_at_most=False),
         Figure("stalls: recall", score.recall, 0.95, "", f"the same: {len(score.missed)} missed", is_at_most=False),

@@ -71,7 +71,7 @@ def measure_age(program: list[str], folder: Path) -> list[Figure]:
                 time.sleep(_PROBE_PAUSE_SECONDS)
                 ages.append(_probe(connection, folder))
         memory = memory_mb(node.list_view())
-    method = f"from a start's response to the first answer that shows it; {len(ages)} at {running.result().rate:.0f} orders/s"
+    method = f"from a start's response until it is shown; {len(ages)} at {running.result().rate:.0f} orders/s"
     return [
         Figure("age of the view, p50", statistics.median(ages), 1, "s", method),
         Figure("age of the view, p99", sorted(ages)[int(len(ages) * 0.99)], 3, "s", "the same"),

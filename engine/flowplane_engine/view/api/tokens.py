@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 _TOKENS: Final = """
 SELECT e.key, e.step, s.element_id, s.name AS element_name, s.kind AS element_kind, s.role, e.started_at, e.worker,
     e.attempts, e.failure,
-    (SELECT key FROM instances WHERE caller = e.key AND state = 'active') AS called_instance_key
+    (SELECT key FROM instances WHERE caller = e.key AND +state = 'active') AS called_instance_key
 FROM elements e INDEXED BY elements_by_instance CROSS JOIN steps s ON s.id = e.step
 WHERE e.instance = ?1 AND e.ended_at IS NULL AND (e.waiting_since IS NULL OR e.key NOT IN (
     SELECT parent FROM elements INDEXED BY elements_by_instance

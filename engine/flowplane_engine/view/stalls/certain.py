@@ -24,18 +24,19 @@ _INCIDENT_ADVICE: Final = {
     "limit": "Make the instance or its variables smaller and retry, or cancel it.",
     "internal": "Retry. If the incident comes back, report it to the platform team.",
 }
-# The message is the newest one, from the row that has the maximum.
+# The key is the newest incident's, from the row that has the maximum.
 _INCIDENTS: Final = """
-SELECT s.process_id, s.element_id, i.reason, i.message, max(i.raised_at)
-FROM incidents i CROSS JOIN steps s ON s.id = i.step WHERE i.ended_at IS NULL GROUP BY 1, 2, 3"""
-_OVERDUE: Final = "waits w INDEXED BY timers_by_due LEFT JOIN elements e ON e.key = w.owner"
-_IS_OVERDUE: Final = "w.kind = 'timer' AND w.due < ?"
+SELECT s.process_id, s.element_id, i.reason, i.key, max(i.raised_at) FROM (
+    SELECT step, reason, key, max(raised_at) AS raised_at FROM incidents WHERE ended_at IS NULL GROUP BY 1, 2
+) i CROSS JOIN steps s ON s.id = i.step GROUP BY 1, 2, 3"""
+_IS_OVERDUE: Final = "kind = 'timer' AND due < ?"
+# A boundary event's timer holds the token at its activity.
+_TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owner), waits.step)"
 # Nothing else is open in its scope.
-_DEADLOCKED: Final = """
-SELECT key AS token, instance, waiting_since AS since FROM elements e
-WHERE step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
+_IS_DEADLOCKED: Final = """
+step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
     SELECT 1 FROM elements other INDEXED BY elements_by_instance CROSS JOIN steps s ON s.id = other.step
-    WHERE other.instance = e.instance AND other.parent = e.parent AND other.ended_at IS NULL
+    WHERE other.instance = elements.instance AND other.parent = elements.parent AND other.ended_at IS NULL
         AND (s.role != 'join' OR other.waiting_since IS NULL))"""
 _OPEN_JOINS: Final = """
 SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
@@ -44,10 +45,11 @@ SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
 
 def find_incidents(database: sqlite3.Connection) -> Iterator[Stall]:
     """Yield a stall for each kind of open incident at each element."""
-    for process_id, element_id, kind, message, _ in database.execute(_INCIDENTS).fetchall():
+    for process_id, element_id, kind, newest, _ in database.execute(_INCIDENTS).fetchall():
         place = find_place(database, process_id, element_id)
-        query = "SELECT owner AS token, instance, raised_at AS since FROM incidents WHERE ended_at IS NULL"
-        tokens = Tokens(f"{query} AND step IN {place.step_list} AND reason = ?", (kind,))
+        condition = f"ended_at IS NULL AND step IN {place.step_list} AND reason = ?"
+        tokens = Tokens("incidents", "owner", "raised_at", condition, (kind,))
+        (message,) = database.execute("SELECT message FROM incidents WHERE key = ?", (newest,)).fetchone()
         first_line = (message.strip().splitlines() or ["An incident"])[0]
         summary = first_line if len(first_line) <= _MAX_SUMMARY_LENGTH else f"{first_line[:_MAX_SUMMARY_LENGTH]}…"
         advice = _INCIDENT_ADVICE.get(kind, "Retry.")
@@ -56,14 +58,11 @@ def find_incidents(database: sqlite3.Connection) -> Iterator[Stall]:
 
 def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
     """Yield a stall for each element whose timers should have fired. Those of a start event hold no instance."""
-    step, values = "coalesce(e.step, w.step)", (now - _OVERDUE_MS,)
-    places = (
-        f"SELECT DISTINCT s.process_id, s.element_id FROM {_OVERDUE} JOIN steps s ON s.id = {step} WHERE {_IS_OVERDUE}"
-    )
+    values, steps = (now - _OVERDUE_MS,), f"SELECT {_TIMER_STEP} FROM waits WHERE {_IS_OVERDUE}"
+    places = f"SELECT DISTINCT process_id, element_id FROM steps WHERE id IN ({steps})"
     for process_id, element_id in database.execute(places, values).fetchall():
         place = find_place(database, process_id, element_id)
-        query = f"SELECT w.owner AS token, w.instance, w.due AS since FROM {_OVERDUE} WHERE {_IS_OVERDUE}"
-        tokens = Tokens(f"{query} AND {step} IN {place.step_list}", values)
+        tokens = Tokens("waits", "owner", "due", f"{_IS_OVERDUE} AND {_TIMER_STEP} IN {place.step_list}", values)
         count, since = tokens.summarize(database)
         explanation = (
             f"The engine has not fired {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago."
@@ -77,7 +76,7 @@ def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
     values = (now - _OVERDUE_MS,)
     for process_id, element_id in database.execute(_OPEN_JOINS, values).fetchall():
         place = find_place(database, process_id, element_id)
-        tokens = Tokens(_DEADLOCKED.format(steps=place.step_list), values)
+        tokens = Tokens("elements", "key", "waiting_since", _IS_DEADLOCKED.format(steps=place.step_list), values)
         count, since = tokens.summarize(database)
         if count:
             explanation = "The gateway waits for a token on another flow, and the instance has no other token left."

@@ -11,6 +11,10 @@ if TYPE_CHECKING:
     import sqlite3
 
 
+# This lets SQLite use the index on the owners of open incidents.
+_OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
+
+
 class Reason(StrEnum):
     """Why something is stuck, in the order of urgency."""
 
@@ -38,14 +42,31 @@ class Place(NamedTuple):
 
 
 class Tokens(NamedTuple):
-    """A query of the `token`, `instance` and `since` of everything that a stall holds."""
+    """The rows of a table that a stall holds. Each has an `instance`.
 
-    query: str
-    values: tuple[Any, ...] = ()
+    Attributes:
+        token, since: the columns with the element instance's key, and with the time since which it is held.
+    """
+
+    table: str
+    token: str
+    since: str
+    condition: str
+    values: tuple[Any, ...]
+
+    def select(self, columns: str) -> str:
+        """Return a query of these rows."""
+        return f"SELECT {columns} FROM {self.table} WHERE {self.condition}"
+
+    def include(self, database: sqlite3.Connection, key: int) -> bool:
+        """Return whether this element instance is among them."""
+        own = f"SELECT key FROM {self.table} WHERE {self.token} = ? {_OWN_ROWS.get(self.table, '')}"
+        query = f"SELECT 1 FROM {self.table} NOT INDEXED WHERE {self.condition} AND key IN ({own})"
+        return bool(database.execute(query, (*self.values, key)).fetchone())
 
     def summarize(self, database: sqlite3.Connection) -> tuple[int, int]:
         """Return how many there are, and since when the first one is held."""
-        count, since = database.execute(f"SELECT count(*), min(since) FROM ({self.query})", self.values).fetchone()
+        count, since = database.execute(self.select(f"count(*), min({self.since})"), self.values).fetchone()
         return count, since or 0
 
 
