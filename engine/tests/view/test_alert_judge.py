@@ -90,7 +90,7 @@ def test_a_full_list_of_stalls_closes_nothing(watch):
 def test_after_a_rebuild_a_long_wait_stays_open_until_its_token_moves(watch):
     add_token = "INSERT INTO elements (key, instance, waiting_since) VALUES (7, 1, 0)"
     watch.database.execute(add_token)
-    waiting = stall(Reason.LONG_WAIT, tokens=Tokens("SELECT key AS token, waiting_since AS since FROM elements"))
+    waiting = stall(Reason.LONG_WAIT, tokens=Tokens("elements", "key", "waiting_since", "instance = ?", (1,)))
     assert watch.see(75, waiting) + watch.see(135) == ["open long_wait", "closed long_wait"]
     watch.see(75, waiting)
     clear_tables(watch.database)

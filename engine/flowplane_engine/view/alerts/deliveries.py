@@ -39,8 +39,9 @@ _PAUSE_SECONDS: Final = 0.1
 # The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
 # machine's, by which a receiver checks the signature.
 _TABLES: Final = """
-CREATE TABLE IF NOT EXISTS deliveries (id INTEGER PRIMARY KEY AUTOINCREMENT, webhook, message_id, type, alert, body,
-    created_at, due_at, state DEFAULT 'pending', attempts DEFAULT 0, rejections DEFAULT 0, attempted_at, status, error);
+CREATE TABLE IF NOT EXISTS deliveries (id INTEGER PRIMARY KEY AUTOINCREMENT, webhook TEXT, message_id TEXT, type TEXT,
+    alert INT, created_at INT, due_at INT, state TEXT DEFAULT 'pending', attempts INT DEFAULT 0,
+    rejections INT DEFAULT 0, attempted_at INT, status INT, error TEXT, body BLOB);
 CREATE INDEX IF NOT EXISTS deliveries_by_webhook ON deliveries (webhook, state);
 """
 _ADD: Final = """

@@ -9,6 +9,7 @@ import msgspec
 from flowplane_engine.view.api.overview import describe_stall
 from flowplane_engine.view.stalls.finder import MAX_STALLS
 from flowplane_engine.view.stalls.stall import Reason
+from flowplane_engine.view.store.database import count_rebuilds
 from flowplane_engine.view.times import DAY, to_datetime
 
 if TYPE_CHECKING:
@@ -27,8 +28,8 @@ _MESSAGES_MS: Final = 7 * DAY
 # The log does not have these, so a rebuild keeps them. The last four columns are from the stall's last sighting:
 # `build` changes with each rebuild, and `token` is the one that has waited longest.
 _TABLES: Final = """
-CREATE TABLE IF NOT EXISTS alerts (id INTEGER PRIMARY KEY, stall_id, opened_at, closed_at, stall, seen_at, build,
-    token);
+CREATE TABLE IF NOT EXISTS alerts (id INTEGER PRIMARY KEY, stall_id TEXT, opened_at INT, closed_at INT, stall BLOB,
+    seen_at INT, build INT, token INT);
 CREATE UNIQUE INDEX IF NOT EXISTS open_alerts ON alerts (stall_id) WHERE closed_at IS NULL;
 """
 # The id is the time unless that is taken, so it keeps rising even if the file is lost.
@@ -112,19 +113,15 @@ class Judge:
         """Delete the oldest of the closed alerts."""
         self._database.execute(_FORGET, (now - _KEPT_MS, _MAX_CLOSED))
 
-    def _read_build(self) -> int:
-        return int(self._database.execute("PRAGMA schema_version").fetchone()[0])
-
     def _note(self, alert: int, stall: Stall, now: int) -> None:
         token = None
-        if stall.tokens and stall.reason in (Reason.LONG_WAIT, Reason.NO_WORKER):
-            query = f"SELECT token, min(since) FROM ({stall.tokens.query})"
-            token, _ = self._database.execute(query, stall.tokens.values).fetchone()
+        if (held := stall.tokens) and stall.reason in (Reason.LONG_WAIT, Reason.NO_WORKER):
+            token, _ = self._database.execute(held.select(f"{held.token}, min({held.since})"), held.values).fetchone()
         described = {
             name: value[:_MAX_TEXT_LENGTH] if isinstance(value, str) else value
             for name, value in describe_stall(stall).items()
         }
-        values = msgspec.json.encode(described), now, self._read_build(), token, alert
+        values = msgspec.json.encode(described), now, count_rebuilds(self._database), token, alert
         self._database.execute("UPDATE alerts SET stall = ?, seen_at = ?, build = ?, token = ? WHERE id = ?", values)
 
     def _is_forgotten(self, alert: int, now: int) -> bool:
@@ -132,7 +129,7 @@ class Judge:
         database = self._database
         query = "SELECT stall, seen_at, build, token FROM alerts WHERE id = ?"
         content, seen_at, build, token = database.execute(query, (alert,)).fetchone()
-        if build == self._read_build():
+        if build == count_rebuilds(database):
             return False
         stall = msgspec.json.decode(content)
         if stall["reason"] == Reason.UNMATCHED_MESSAGE:
