@@ -32,9 +32,9 @@ from console.labels import (
     format_layout,
     format_mebibytes,
     label_for,
+    release_direction,
     rollback_title,
     title_of,
-    release_direction,
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input

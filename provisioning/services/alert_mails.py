@@ -6,6 +6,7 @@ Flowplane knows only a cluster's `attention`, a number, so a mail cannot name a 
 from __future__ import annotations
 
 from datetime import timedelta
+from typing import Any
 from uuid import UUID
 
 from django.db import transaction
@@ -45,7 +46,7 @@ def set_alert_mails(*, actor: Actor, cluster_id: UUID, is_subscribed: bool) -> N
     member = members.filter(user=UUID(actor.principal_id)).first() if actor.kind is PrincipalKind.PERSON else None
     if member is None:
         raise NotPermitted("Only a member of the organization can get alerts by mail. A program can use a webhook.")
-    subscription = {"organization_id": actor.organization, "cluster": cluster, "membership": member}
+    subscription: dict[str, Any] = {"organization_id": actor.organization, "cluster": cluster, "membership": member}
     if is_subscribed:
         _, has_changed = AlertSubscription.objects.get_or_create(**subscription)
     else:

@@ -10,6 +10,7 @@ from embedded.http_client import wait_for
 CONSOLE_PAGES = (
     "overview",
     "attention?process={process_id}",
+    "alerts?webhook={request_text}",
     "find?q={instance_key}",
     "processes",
     "processes/{process_id}?variable=order.customer%3D{variable}",
