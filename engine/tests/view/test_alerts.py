@@ -112,6 +112,9 @@ def test_wrong_requests_are_refused_and_webhooks_start_the_view(tmp_path, receiv
         assert_refused(create(url=receiver.url("/hook", "127.0.0.2")), 400, "not public")
         assert_refused(create(reasons=["boredom"]), 400, "reasons")
         assert_refused(create(secret="mine"), 400, "secret")
+        (node.folder / "webhooks.new").mkdir()
+        assert_refused(create(), 409, "cannot be stored")
+        (node.folder / "webhooks.new").rmdir()
         hooks = [result_of(create(name=str(number)))["id"] for number in range(9)]
         assert_refused(create(name="0"), 409, "exists")
         hooks.append(result_of(create())["id"])

@@ -7,6 +7,7 @@ import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import h11
@@ -59,9 +60,9 @@ class Sender:
             raise NoResponse("The receiver closed the connection, or does not speak HTTPS.") from None
 
     async def _resolve(self, target: Target) -> list[str]:
-        look_up = socket.getaddrinfo, target.host, target.port, socket.AF_UNSPEC, socket.SOCK_STREAM
+        look_up = partial(socket.getaddrinfo, target.host, target.port, socket.AF_UNSPEC, socket.SOCK_STREAM)
         try:
-            found = await asyncio.get_running_loop().run_in_executor(self._threads, *look_up)
+            found = await asyncio.get_running_loop().run_in_executor(self._threads, look_up)
         except (OSError, UnicodeError):
             raise NoResponse(_NOT_PUBLIC) from None
         addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))

@@ -84,7 +84,7 @@ def _writing_webhooks() -> Iterator[None]:
         yield
     except OSError as error:
         detail = f"The webhooks cannot be stored: {error.strerror}. Nothing was changed. Check the cluster's disk."
-        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE") from None
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE") from None
 
 
 def _list_webhooks(request: ViewRequest) -> Json:
