@@ -521,7 +521,7 @@ class BackupQuerySet(OrganizationQuerySet["Backup"]):
 
 
 class AlertSubscription(OwnedByOrganization):
-    """A member's wish for a mail when a cluster needs attention, and when it is well again."""
+    """A member's request for a mail when a cluster needs attention, and when it is well again."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.CASCADE, related_name="+", db_index=False)

@@ -97,7 +97,7 @@ class Deliveries:
             has_work.clear()
             if (found := self._database.execute(_NEXT, (webhook.id,)).fetchone()) is None:
                 await has_work.wait()
-            # A longer wait means that the clock was set back.
+            # A longer wait means that the clock has jumped backwards.
             elif 0 < (wait_ms := found[1] - read_wall_ms()) <= _MAX_RETRY_MS:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(wait_ms / SECOND):
