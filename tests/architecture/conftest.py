@@ -27,7 +27,7 @@ __all__ = ["region"]
 
 # What the routes of a cluster's view name. Only an engine has these, so they are no ids of the organization.
 VIEW_IDS = {"instance_key": "1", "definition_key": "1", "process_id": "orders", "repair_id": "1"}
-ALERT_IDS = {"webhook_id": f"wh_{1:016}", "delivery_id": "1"}
+VIEW_IDS |= {"key": "1", "action": "cancel", "webhook_id": f"wh_{1:016}", "delivery_id": "1"}
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class TenantResources:
 
     def ids_for(self, pattern: str) -> dict[str, str]:
         """Return the ids for a route's parameters. API credential routes get the ids of the API credential."""
-        return VIEW_IDS | ALERT_IDS | self.ids | (self.api_ids if "api-credentials" in pattern else {})
+        return VIEW_IDS | self.ids | (self.api_ids if "api-credentials" in pattern else {})
 
     @property
     def private_values(self) -> set[str]:

@@ -105,8 +105,10 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.serve(Cluster.objects.get(pk=cluster_id))
         engine.wait_for_view()  # an earlier route may have rebuilt it
         repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
-        ids |= {"repair_id": str(repair.json()["id"])}
-        ids |= engine.add_webhook()
+        ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"])) | engine.add_webhook()
+        if "/repairs/new/" in route.pattern:
+            engine.deploy("orders")
+            engine.start("orders")
     elif action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
         operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=action == "force")
         Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable")

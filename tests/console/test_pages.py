@@ -99,6 +99,8 @@ def test_another_organizations_objects_return_404(
         "process_id": "order-fulfilment",
         "key": 1,
         "action": "retry",
+        "webhook_id": "wh_1",
+        "delivery_id": 1,
     }
     visited = set()
     for pattern in urlpatterns:
