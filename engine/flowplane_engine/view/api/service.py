@@ -13,7 +13,7 @@ from urllib.parse import parse_qs, unquote
 import msgspec
 
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.view.api import diagram, instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api import alerts, diagram, instance, instances, overview, processes, repairs, waits
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
 from flowplane_engine.view.store.database import is_damage
@@ -35,6 +35,7 @@ ROUTES: Final[Routes] = {
     **instance.ROUTES,
     **waits.ROUTES,
     **repairs.ROUTES,
+    **alerts.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
