@@ -67,9 +67,7 @@ def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[st
         subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], test))
     if wanted.element:
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
-        own = "SELECT 1 FROM elements INDEXED BY elements_by_instance WHERE instance = instances.key"
-        test = f"EXISTS ({own} AND {steps})"
-        subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], test))
+        subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or wanted.state == "stuck":
         subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
     if wanted.root is not None:
