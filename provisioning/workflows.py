@@ -118,6 +118,8 @@ def rebuild_view(*, actor: Actor, cluster: ClusterDetail) -> dict[str, Any]:
 def create_webhook(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
     """Create a webhook, and return it with its secret. Raises as `start_repair`."""
     actor.require(Permission.WORKFLOWS_WRITE)
+    # Its messages show what the view does.
+    actor.require(Permission.WORKFLOWS_READ)
     action = "cluster.webhook_created"
     webhook = _change(actor, cluster, "webhooks", _encode(body), action=action, known={})
     audit.record(actor, action=action, target=cluster.row, changes=_name_webhook(webhook["id"]))

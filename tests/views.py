@@ -100,8 +100,10 @@ class ViewEngine:
             )
 
     def command(self, path, body=None, **options):
+        """Run a command, and wait until the view shows it."""
         response = self.request("POST", f"/v2/{path}", json=body, **options)
         assert response.ok, response.text
+        self.wait_for_view()
         return response.json() if response.content else None
 
     def deploy(self, process_id):
@@ -136,7 +138,7 @@ class ViewEngine:
         with socket.socket() as probe:
             if probe.connect_ex(("127.0.0.1", self.port)):
                 return None
-        return self.request("GET", "/view/v1/overview").json().get("view", {}).get("state") == "current" or None
+        return self.request("GET", "/view/v1/repairs").json().get("view", {}).get("age_ms") == 0 or None
 
     def _publish(self, keys):
         draft = self._folder / "draft.json"

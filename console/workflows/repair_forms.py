@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from django import forms
+from django.http import QueryDict
 
 from console.workflows.page import Json
 from console.workflows.values import InexactNumber, parse_value
@@ -30,8 +31,9 @@ class RepairForm(forms.Form):
     effect: ClassVar[str]
     needs_process: ClassVar[bool] = False
 
-    # The repair takes the instances that had started when the page counted them.
+    # The repair takes the instances that had started when the page counted them, and no more than it has shown.
     counted_at = forms.DateTimeField(widget=forms.HiddenInput, required=False)
+    shown_count = forms.IntegerField(widget=forms.HiddenInput, required=False)
 
     def offer(self, choices: RepairChoices) -> None:
         """Fill the form's lists."""
@@ -42,7 +44,15 @@ class RepairForm(forms.Form):
 
     def to_members(self) -> Json:
         """Return the members of the view's action."""
-        return {name: value for name, value in self.cleaned_data.items() if value and name != "counted_at"}
+        return {
+            name: value for name, value in self.cleaned_data.items() if value and name not in RepairForm.base_fields
+        }
+
+    def show_count(self, count: int) -> None:
+        """Note the number that the page shows, also in a form that was refused."""
+        self.initial = {**self.initial, "shown_count": count}
+        if isinstance(self.data, QueryDict) and self.is_bound:
+            self.data = {**self.data.dict(), "shown_count": count}
 
 
 class _VariableForm(RepairForm):

@@ -17,6 +17,7 @@ from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.repair_forms import FORMS, RepairChoices
 from console.workflows.words import STATES, count_of
 from provisioning import workflows
+from provisioning.errors import OutcomeUnknown
 from tenants.roles import Permission
 
 
@@ -76,9 +77,14 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
     selection = {"instances": [instance["key"]]} if instance else {"filter": _pin(wanted, action, counted_at)}
     if is_valid:
-        body = {"action": {"type": action, **form.to_members()}, **selection}
+        body: Json = {"action": {"type": action, **form.to_members()}, **selection}
+        if shown_count := form.cleaned_data["shown_count"]:
+            body["max_instances"] = shown_count
         try:
             started = workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["id"]
+        except OutcomeUnknown:
+            # The form would need the view again, and invite a second repair.
+            raise
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -86,6 +92,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
                 page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
             )
     count = int(instance["state"] == "active") if instance else _count(page, selection)
+    form.show_count(count)
     context = {
         "form": form,
         "action": action,

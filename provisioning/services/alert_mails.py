@@ -15,8 +15,8 @@ from django.db.models.functions import Now
 
 from common.errors import NotPermitted
 from provisioning import selectors
-from provisioning.models import AlertSubscription, Cluster
-from provisioning.spec import Lifecycle
+from provisioning.models import AlertSubscription, Cluster, Release
+from provisioning.spec import Lifecycle, has_view
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind
@@ -98,8 +98,9 @@ def _kind_of(attention: int) -> MailKind:
 
 
 def _active() -> QuerySet[AlertSubscription]:
-    """Return the subscriptions to running clusters, of members who may still see their workflows."""
+    """Return the subscriptions to running clusters with a view, of members who may still see their workflows."""
     return AlertSubscription.objects.filter(
+        cluster__release__in=[version for version in Release.objects.values_list("pk", flat=True) if has_view(version)],
         cluster__lifecycle=Lifecycle.RUNNING,
         cluster__deleted_at=None,
         membership__role__in=_READERS,

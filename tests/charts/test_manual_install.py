@@ -113,7 +113,7 @@ def test_a_full_engine_refuses_work_and_its_pod_is_not_killed(installation: Inst
             client.deploy()
             for number in range(4000):
                 variables = json.dumps({"number": number, "load": "x" * 100_000})
-                client._call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
+                client.call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
 
     installation.apply(size={"memoryMiB": 384})
     installation.wait()

@@ -149,6 +149,18 @@ def test_a_filters_repair_takes_only_the_instances_that_were_counted(user, view,
     assert keys_in(text_of(user, f"{view}/instances?process={process}")) == [later]
 
 
+def test_a_repair_asks_again_if_more_instances_match_than_it_has_shown(user, view, view_engine, process):
+    keys = [view_engine.start(process) for _ in range(2)]
+    view_engine.fail_job(process)
+    url = f"{view}/repairs/new/cancel?process={process}&state=incident"
+    assert 'name="shown_count" value="1"' in text_of(user, url)
+    view_engine.fail_job(process)
+    refused = user.post(url, {"shown_count": 1}).content.decode()
+    assert "2 instances match now, which is more than the confirmed 1" in refused
+    assert 'name="shown_count" value="2"' in refused
+    assert keys_in(text_of(user, f"{view}/instances?process={process}")) == keys[::-1]
+
+
 def test_a_repair_lists_its_failures_with_their_reasons(user, view, view_engine, process):
     key = view_engine.start(process)
     target = view_engine.deploy(process)

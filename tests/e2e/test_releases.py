@@ -3,6 +3,8 @@
 import contextlib
 import subprocess
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,6 +16,7 @@ from embedded.setup import CHECKOUT
 from provisioning.enums import StepKind
 from tests.e2e.clusters import connect, mark_time, roll, running_cluster, steps_of
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
+from tests.e2e.waiting_instance import WaitingInstance
 from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_COMMIT, PREVIOUS_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
 
@@ -55,6 +58,16 @@ def await_release(engine, release, nodes):
     wait_for(is_reported, seconds=TIMEOUT_SECONDS, what=f"Release {release} on all nodes")
 
 
+def serves_with_both_releases(engine, ledger, rolling):
+    """Return whether an instance was acknowledged between two moments at which the nodes' releases differed."""
+    counts = set()
+    while len(counts) < 2 and not rolling.done():
+        if len({node.version for node in retried(engine.topology).brokers}) > 1:
+            counts.add(len(ledger.acknowledged))
+        time.sleep(0.05)
+    return len(counts) > 1
+
+
 def change_release(stack, cluster, ledger, change, release):
     """Upgrade or downgrade while a client starts instances, and return the id of the backup that was taken first."""
     before = cluster.healthy()
@@ -66,11 +79,14 @@ def change_release(stack, cluster, ledger, change, release):
     with connect(stack, cluster) as engine:
         await_release(engine, before["release"], nodes)
         ledger.create(engine, 30)
-        waiting = len(ledger.acknowledged)
-        with ledger.under_load(engine):
-            operation = roll(cluster, change, release=release) if nodes > 1 else cluster.change(change, release=release)
-            assert len(ledger.acknowledged) > waiting
+        waiting = WaitingInstance(engine)
+        with ledger.under_load(engine), ThreadPoolExecutor(1) as pool:
+            if nodes > 1:
+                rolling = pool.submit(roll, cluster, change, release=release)
+                assert serves_with_both_releases(engine, ledger, rolling)
+            operation = rolling.result() if nodes > 1 else cluster.change(change, release=release)
         await_release(engine, release, nodes)
+        waiting.finish()
 
     assert steps_of(operation) == steps_of(preview)
     assert (StepKind.ROLLING_RESTART in steps_of(operation)) == (nodes > 1)

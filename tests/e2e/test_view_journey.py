@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from embedded.http_client import wait_for
 from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
 from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
@@ -121,7 +122,8 @@ def retry_and_migrate(page, checker, shop):
 def set_missing_variable(ada, checker, shop, cluster):
     page = ada.page
     shop.deploy(WITHOUT_LAYOUT)
-    ada.open(f"{cluster}/view/instances/{shop.start('labels')}")
+    path = f"{cluster}/view/instances/{shop.start('labels')}"
+    wait_for(lambda: ada.open(path) or page.get_by_label("postcode").count() or None, seconds=60, what="The incident")
     page.get_by_label("postcode").fill('"20457"')
     page.get_by_role("heading", level=1).click()
     refresh(page, "#timeline")

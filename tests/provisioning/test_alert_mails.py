@@ -18,6 +18,7 @@ from tenants import services as tenancy
 from tenants.actor import PrincipalKind
 from tenants.models import AuditEvent, Membership, OutgoingMail, User
 from tests.conftest import web_role
+from tests.engine_releases import PREVIOUS_RELEASE
 from tests.provisioning.conftest import cluster_request, make_clusters
 
 pytestmark = pytest.mark.django_db
@@ -66,6 +67,11 @@ def test_a_subscriber_is_told_once_with_the_clusters_name_and_one_link(region, c
     assert [report(region, number, minutes_later=600) for number in (7, None, 6)] == [0, 0, 0]
     assert (report(region, 0), deliver()) == (1, [WELL_AGAIN])
     assert report(region, 0, minutes_later=600) == 0
+
+
+def test_a_cluster_that_went_back_to_a_release_without_a_view_causes_no_mail(cluster):
+    Cluster.objects.update(attention=7, release=PREVIOUS_RELEASE)
+    assert alert_mails.queue_due_mails() == 0
 
 
 def test_mails_keep_their_distance(region, cluster):

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 # A question waits this long for the view to read what was acknowledged before it.
-_CATCH_UP_SECONDS: Final = 0.5
+_CATCH_UP_SECONDS: Final = 2.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 
@@ -81,8 +81,9 @@ class ViewProcess:
                 self._store_sightings(request, progress)
                 return protocol.encode(Answer(HTTPStatus.OK))
             case Question():
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
+                if follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
                 if time.monotonic() > request.deadline:
                     return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
                 return protocol.encode(answer(view, request))

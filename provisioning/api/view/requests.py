@@ -138,3 +138,6 @@ class NewRepair(StrictSerializer):
     action = RepairAction()
     instances = serializers.ListField(child=_key(required=True), min_length=1, required=False)
     filter = InstanceFilter(required=False)
+    max_instances = serializers.IntegerField(
+        min_value=1, required=False, help_text="If more instances match, nothing is repaired. Use a dry run's count."
+    )

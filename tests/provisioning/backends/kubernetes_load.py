@@ -29,17 +29,17 @@ class RetryingClient(EngineClient):
 
     def find_instances(self) -> frozenset[int]:
         """Return the numbers of the instances that this client has seen so far. Their jobs soon time out again."""
-        batches = self._call(
+        batches = self.call(
             "ActivateJobs", type="work", worker="test", timeout=5000, maxJobsToActivate=10_000, requestTimeout=-1
         )
         self._found |= {json.loads(job.variables)["number"] for batch in batches for job in batch.jobs}
         return self._found
 
-    def _call(self, method: str, **fields: Any) -> Any:
+    def call(self, method: str, **fields: Any) -> Any:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             try:
-                response = super()._call(method, **fields)
+                response = super().call(method, **fields)
                 return list(response) if method == "ActivateJobs" else response
             except grpc.RpcError as error:
                 if error.code() not in RETRIED or time.monotonic() > deadline:

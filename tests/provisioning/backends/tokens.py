@@ -100,13 +100,13 @@ class EngineClient:
             time.sleep(0.1)
 
     def deploy(self) -> None:
-        self._call("DeployResource", resources=[gateway_pb2.Resource(name="waiting.bpmn", content=PROCESS)])
+        self.call("DeployResource", resources=[gateway_pb2.Resource(name="waiting.bpmn", content=PROCESS)])
 
     def create(self, *numbers: int) -> None:
         """Start an instance for each number."""
         for number in numbers:
             variables = json.dumps({"number": number})
-            self._call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
+            self.call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
 
     def list_waiting(self) -> set[int]:
         """Return the numbers of all instances and leave them waiting."""
@@ -118,7 +118,7 @@ class EngineClient:
 
     def activate(self, *, seconds: int) -> list[tuple[int, int]]:
         """Activate jobs for a short time, and return the number and the key of their instances."""
-        batches = self._call(
+        batches = self.call(
             "ActivateJobs",
             type="work",
             worker="test",
@@ -131,20 +131,20 @@ class EngineClient:
         ]
 
     def topology(self) -> Any:
-        return self._call("Topology")
+        return self.call("Topology")
 
     def _handle_jobs(self, method: str, **fields: Any) -> set[int]:
-        batches = self._call(
+        batches = self.call(
             "ActivateJobs", type="work", worker="test", timeout=600_000, maxJobsToActivate=1000, requestTimeout=-1
         )
         jobs = [job for batch in batches for job in batch.jobs]
         for job in jobs:
-            self._call(method, jobKey=job.key, **fields)
+            self.call(method, jobKey=job.key, **fields)
         numbers = {json.loads(job.variables)["number"] for job in jobs}
         assert len(numbers) == len(jobs), "duplicate instance"
         return numbers
 
-    def _call(self, method: str, **fields: Any) -> Any:
+    def call(self, method: str, **fields: Any) -> Any:
         request = getattr(gateway_pb2, f"{method}Request")(**fields)
         return getattr(self._gateway, method)(request, metadata=_bearer(self._token), timeout=60)
 

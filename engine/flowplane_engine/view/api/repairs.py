@@ -43,6 +43,7 @@ class _NewRepair(Input, kw_only=True):
     action: AnyAction
     instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
     filter: _RepairFilter | None = None
+    max_instances: Key = MAX_INSTANCES
     dry_run: bool = False
     requested_by: Annotated[str, msgspec.Meta(max_length=300)] = ""
 
@@ -63,6 +64,9 @@ def _start(request: ViewRequest) -> Json:
         return {"instance_count": len(instances)}
     if not instances:
         raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    if len(instances) > body.max_instances:
+        detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
+        raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     return _describe(request, request.view.repairs.add(body.action, instances, body.requested_by))
 
 
