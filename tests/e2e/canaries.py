@@ -90,7 +90,8 @@ class RedisMonitor:
 def monitor_redis(home: Home) -> Iterator[RedisMonitor]:
     """Record Redis commands during the block."""
     recorder = RedisMonitor()
-    client: Any = redis.Redis(unix_socket_path=str(home.broker_socket))
+    # Redis may be silent for longer than the client's default timeout.
+    client: Any = redis.Redis(unix_socket_path=str(home.broker_socket), socket_timeout=None)
     stopped = threading.Event()
 
     def listen() -> None:

@@ -193,17 +193,14 @@ class Stack:
         return set(self.supervisor.states().values()) == {"RUNNING"}
 
     def engines(self, cluster_id: str) -> list[int]:
-        """Return the pids of a cluster's running engines, normally one."""
+        """Return the pids of a cluster's running engines, normally one. The view does not count."""
         pids = []
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                arguments = (entry / "cmdline").read_bytes().split(b"\0")
+                cmdline = (entry / "cmdline").read_bytes()
+                is_engine = b"flowplane_engine" in cmdline and b"flowplane_engine.view" not in cmdline
                 folder = str((entry / "cwd").readlink())
-                if (
-                    b"flowplane_engine" in arguments
-                    and folder.startswith(str(self.home.region))
-                    and cluster_id in folder
-                ):
+                if is_engine and folder.startswith(str(self.home.region)) and cluster_id in folder:
                     pids.append(int(entry.name))
         return pids
 
