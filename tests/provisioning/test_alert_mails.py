@@ -66,6 +66,8 @@ def test_a_subscriber_is_told_once_with_the_clusters_name_and_one_link(region, c
     # A view that has just started cannot tell, and an alert that closes before an older one is no news.
     assert [report(region, number, minutes_later=600) for number in (7, None, 6)] == [0, 0, 0]
     assert (report(region, 0), deliver()) == (1, [WELL_AGAIN])
+    for body in (message.body, django_mail.outbox[0].body):
+        assert (links[0] in body, "R&D" in body, "{" in body) == (True, True, False)
     assert report(region, 0, minutes_later=600) == 0
 
 

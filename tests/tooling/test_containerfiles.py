@@ -19,6 +19,8 @@ from testbed.recipe import Recipe, read_recipe
 
 # A folder -> the packages that it imports only for the demo, or to build the wheel. An image does neither.
 OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}
+# The console only shows these programs. Customers run them.
+OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
 
 both = pytest.mark.parametrize(
     "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]

@@ -193,4 +193,4 @@ def test_the_token_cache_is_bounded(verifier, issuer, monkeypatch):
     for number in range(5):
         verifier.authorize(f"Bearer {issuer.token(jti=str(number))}")
 
-    assert len(verifier._expiries) == 3
+    assert len(verifier._grants) == 3
