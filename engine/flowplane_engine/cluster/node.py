@@ -29,6 +29,7 @@ from flowplane_engine.node.layout import FORMAT, VIEW_NODE
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.node.problems import Problem
 from flowplane_engine.rpc.http import HttpResponse
+from flowplane_engine.tasks import cancel_all
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -208,9 +209,11 @@ class ClusterNode(Node):
             await self._send_heartbeat()
             await self._calls.finish(_LAST_RESPONSES_SECONDS)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.wait(tasks)
+            # Once only: a replica must finish what it does when it is cancelled.
+            for replica_task in tasks.intersection(replicas):
+                replica_task.cancel()
+            await cancel_all(tasks.difference(replicas))
+            await asyncio.wait(replicas)
 
     # Heartbeats -------------------------------------------------------------------------------------------------------
 
