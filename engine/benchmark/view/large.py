@@ -81,7 +81,7 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
 
 
 def _run_sample(database: sqlite3.Connection) -> int:
-    """Run orders, and leave a tenth of them open at each of their tasks: ready, activated, or with an incident."""
+    """Run orders, and leave a tenth of them open at each of their tasks: with a ready job or an incident."""
     engine, batches = Engine(), []
     engine.deploy([("order.bpmn", model("order", ORDER))])
     for number in range(SAMPLE):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core import events as e
+from flowplane_engine.core.variables import split
 from flowplane_engine.view.store.definitions import Definitions, Role
 from flowplane_engine.view.store.tallies import Change, Tallies
 
@@ -20,7 +21,6 @@ MAX_VALUE_BYTES: Final = 64 * 1024
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
-_split = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 
 class Elements:
@@ -142,7 +142,7 @@ class Elements:
             "WHERE value != excluded.value OR size != excluded.size",
             [
                 (instance, event.key, name, self.now, len(value), store_value(value))
-                for name, value in _split(event.variables).items()
+                for name, value in split(event.variables).items()
             ],
         )
 
