@@ -1,1 +1,1 @@
-"""Plans and entitlements of organizations. This package does not depend on clusters."""
+"""Plans, usage, prices, invoices, payments and budgets. This package knows resources, and no clusters."""

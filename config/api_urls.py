@@ -17,5 +17,6 @@ class OpenApiView(StrictView, SpectacularJSONAPIView):
 urlpatterns = [
     *routes(plan_of=plan_of),
     path("", include("provisioning.api.urls")),
+    path("billing/", include("billing.api.urls")),
     path("openapi.json", OpenApiView.as_view(), name="openapi"),
 ]

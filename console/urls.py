@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from django.urls import path
 
+from console.billing import urls as billing
 from console.views import (
     account,
     archives,
@@ -98,6 +99,7 @@ urlpatterns = [
     path("operations/<uuid:operation_id>/retry", operations.operation_retry, name="operation_retry"),
     path("operations/<uuid:operation_id>/cancel", operations.operation_cancel, name="operation_cancel"),
     path("operations/<uuid:operation_id>/force", operations.operation_force, name="operation_force"),
+    *billing.urlpatterns,
     path("organization", organization.organization, name="organization"),
     path("members", organization.members, name="members"),
     path("members/<uuid:membership_id>/role", organization.member_role, name="member_role"),

@@ -94,6 +94,7 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.VARIABLES_READ: "Read the variables of instances, and search by them.",
     Permission.WORKFLOWS_WRITE: "Repair instances, set their variables, rebuild the view, and manage webhooks.",
     Permission.AUDIT_READ: "Read the audit trail.",
+    Permission.BILLING_READ: "Read usage, invoices and budgets.",
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 # The scopes that a cluster's view checks, under the same names.

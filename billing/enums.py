@@ -1,0 +1,46 @@
+"""The kinds of things that billing stores."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class Meter(StrEnum):
+    """What is measured. Quantities are whole seconds, MiB-seconds or instances."""
+
+    RUNNING_TIME = "running_time"
+    STORAGE = "storage"
+    BACKUP_STORAGE = "backup_storage"
+    INSTANCES = "instances"
+
+
+class ChargeKind(StrEnum):
+    """What a line of a statement or invoice is for."""
+
+    FEE = "fee"
+    USAGE = "usage"
+    DISCOUNT = "discount"
+    COMMITMENT = "commitment"
+    COUPON = "coupon"
+    TRIAL = "trial"
+    ADJUSTMENT = "adjustment"
+
+
+class InvoiceKind(StrEnum):
+    """A credit note's amounts are positive, and count against the invoice that it credits."""
+
+    INVOICE = "invoice"
+    CREDIT_NOTE = "credit_note"
+
+
+class TaxCategory(StrEnum):
+    """How an invoice is taxed. The values are EN 16931's codes."""
+
+    STANDARD = "S"
+    REVERSE_CHARGE = "AE"
+    OUT_OF_SCOPE = "O"
+
+
+def choices_of(enum: type[StrEnum]) -> list[tuple[str, str]]:
+    """Return an enum as the choices of a model's field."""
+    return [(member.value, member.name.replace("_", " ").capitalize()) for member in enum]

@@ -1,0 +1,9 @@
+"""Payments."""
+
+from django.db import migrations
+
+
+class Migration(migrations.Migration):
+    dependencies = [("billing", "0006_invoices")]
+
+    operations = []

@@ -1,0 +1,45 @@
+"""Amounts, which are integers in a currency's minor unit."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+from fractions import Fraction
+
+from babel.numbers import format_currency
+from iso4217 import Currency
+
+
+def count_decimals(currency: str) -> int:
+    """Return the digits of the minor unit, by ISO 4217: 2 for EUR, 0 for JPY, 3 for KWD."""
+    return Currency(currency).exponent or 0
+
+
+def to_decimal(amount: int, currency: str) -> Decimal:
+    """Return the amount in major units."""
+    return Decimal(amount).scaleb(-count_decimals(currency))
+
+
+def format_money(amount: int, currency: str) -> str:
+    """Return the amount as people read it, such as `€1,234.50`."""
+    # Babel's own digits are those of cash, and would hide the minor units of some currencies.
+    pattern = f"¤#,##0.{'0' * count_decimals(currency)}".rstrip(".")
+    return format_currency(to_decimal(amount, currency), currency, pattern, locale="en", currency_digits=False)
+
+
+def round_amount(exact: Fraction) -> int:
+    """Round half away from zero. Python's `round` would round half to even."""
+    rounded = int(abs(exact) + Fraction(1, 2))
+    return rounded if exact >= 0 else -rounded
+
+
+def allocate(total: int, weights: Sequence[int]) -> list[int]:
+    """Split a total in proportion to the weights, so that the parts add up to it. The largest remainders round up."""
+    whole = sum(weights)
+    if not whole:
+        return [0] * len(weights)
+    parts = [total * weight // whole for weight in weights]
+    by_remainder = sorted(range(len(weights)), key=lambda index: -(total * weights[index] % whole))
+    for index in by_remainder[: total - sum(parts)]:
+        parts[index] += 1
+    return parts

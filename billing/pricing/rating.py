@@ -1,0 +1,110 @@
+"""Turns usage into charges. Previews, forecasts and invoices all get their amounts here."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from fractions import Fraction
+from uuid import UUID
+
+from billing.enums import ChargeKind, Meter
+from billing.pricing.money import allocate, round_amount
+from billing.pricing.periods import Period
+from billing.pricing.usage import UNITS, Usage
+
+
+@dataclass(frozen=True, slots=True)
+class Tier:
+    """`price` for each `per` units beyond the first `above` units of a month. A free first tier is an allowance."""
+
+    above: int
+    price: int
+    per: int = 1
+
+
+_FREE = (Tier(0, 0),)
+
+
+@dataclass(frozen=True, slots=True)
+class PriceList:
+    """A price book's content. `tiers` has them in rising order by meter and size; the size "" stands for any other."""
+
+    id: UUID
+    title: str
+    tiers: dict[tuple[Meter, str], tuple[Tier, ...]]
+    monthly_fee: int = 0
+
+    def find_tiers(self, meter: Meter, size: str) -> tuple[Tier, ...]:
+        """Return the tiers that apply. What has no price is free."""
+        return self.tiers.get((meter, size)) or self.tiers.get((meter, "")) or _FREE
+
+
+@dataclass(frozen=True, slots=True)
+class Terms:
+    """What applies to an organization between two whole seconds of one period. Without `prices`, all is free."""
+
+    since: datetime
+    until: datetime
+    plan_name: str
+    prices: PriceList | None
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceShare:
+    """A resource's part of a charge."""
+
+    resource_id: UUID
+    quantity: int
+    amount: int
+
+
+@dataclass(frozen=True, slots=True)
+class Charge:
+    """One line, rounded once. A usage charge covers one tier, and its shares add up to its quantity and amount."""
+
+    kind: ChargeKind
+    terms: Terms
+    amount: int
+    meter: Meter | None = None
+    size: str = ""
+    quantity: int = 0
+    tier: Tier | None = None
+    shares: tuple[ResourceShare, ...] = ()
+
+
+def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charge]:
+    """Return the charges for the usage under these terms, as they stand at `until`.
+
+    Terms that cover part of a month get that part of each tier's range. A monthly amount accrues by the second.
+    """
+    period = Period.at(terms.since)
+    elapsed = period.share_of(terms.since, min(terms.until, until))
+    charges = []
+    if terms.prices and terms.prices.monthly_fee:
+        charges.append(Charge(ChargeKind.FEE, terms, round_amount(terms.prices.monthly_fee * elapsed)))
+    groups: dict[tuple[Meter, str], Counter[UUID]] = defaultdict(Counter)
+    for used in usage:
+        groups[used.meter, used.size][used.resource_id] += used.quantity
+    for meter, size in sorted(groups, key=lambda key: (list(Meter).index(key[0]), key[1])):
+        charges.extend(_rate_meter(terms, meter, size, groups[meter, size]))
+    return charges
+
+
+def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID]) -> Iterator[Charge]:
+    tiers = terms.prices.find_tiers(meter, size) if terms.prices else _FREE
+    unit = UNITS[meter].quantity
+    covered = Period.at(terms.since).share_of(terms.since, terms.until)
+    total = by_resource.total()
+    bounds = [min(total, round_amount(tier.above * unit * covered)) for tier in tiers]
+    resources = sorted(by_resource)
+    remaining = [by_resource[resource] for resource in resources]
+    for tier, low, high in zip(tiers, bounds, [*bounds[1:], total], strict=True):
+        if quantity := high - low:
+            amount = round_amount(Fraction(quantity * tier.price, unit * tier.per))
+            quantities = allocate(quantity, remaining)
+            remaining = [left - taken for left, taken in zip(remaining, quantities, strict=True)]
+            shares = map(ResourceShare, resources, quantities, allocate(amount, quantities))
+            used = tuple(share for share in shares if share.quantity)
+            yield Charge(ChargeKind.USAGE, terms, amount, meter, size, quantity, tier, used)

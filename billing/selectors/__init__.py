@@ -1,0 +1,1 @@
+"""Reads. Callers import the module that they need."""

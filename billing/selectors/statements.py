@@ -1,0 +1,49 @@
+"""A month's charges. The usage page shows them while they grow, and an invoice stores them at the end."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
+
+from billing.pricing.periods import Period
+from billing.pricing.rating import Charge, rate
+from billing.pricing.usage import UsageWindow
+from billing.selectors.accounts import load_currencies
+from billing.selectors.terms import load_terms
+from billing.selectors.usage import measure_usage
+
+
+@dataclass(frozen=True, slots=True)
+class MonthlyStatement:
+    """An organization's charges from the start of a period up to `until`, without tax."""
+
+    period: Period
+    until: datetime
+    currency: str
+    charges: list[Charge]
+
+    @property
+    def net(self) -> int:
+        """The sum of the charges."""
+        return sum(charge.amount for charge in self.charges)
+
+
+def compute_statements(
+    organization_ids: Collection[UUID], period: Period, *, now: datetime
+) -> dict[UUID, MonthlyStatement]:
+    """Return these organizations' statements as they stand now. The number of queries does not depend on theirs."""
+    until = min(period.until, now.replace(microsecond=0))
+    currencies = load_currencies(organization_ids)
+    begun = [
+        (organization_id, terms)
+        for organization_id, all_terms in load_terms(currencies, period).items()
+        for terms in all_terms
+        if terms.since < until
+    ]
+    windows = [UsageWindow(organization_id, terms.since, min(terms.until, until)) for organization_id, terms in begun]
+    statements = {key: MonthlyStatement(period, until, currency, []) for key, currency in currencies.items()}
+    for (organization_id, terms), usage in zip(begun, measure_usage(windows), strict=True):
+        statements[organization_id].charges.extend(rate(terms, usage, until=until))
+    return statements

@@ -1,0 +1,1 @@
+"""Writes. Callers import the module that they need."""

@@ -1,0 +1,1 @@
+"""The pages for usage, invoices, payments and budgets."""
