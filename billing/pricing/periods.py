@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from fractions import Fraction
 
+from common.errors import InvalidRequest
+
 _SECOND = timedelta(seconds=1)
+_MONTH = re.compile(r"(2[0-9]{3})-(0?[1-9]|1[0-2])")
 
 
 def start_of(day: date) -> datetime:
@@ -24,6 +28,13 @@ class Period:
     def at(cls, moment: datetime) -> Period:
         """Return the period that contains the moment."""
         return cls(moment.astimezone(UTC).date().replace(day=1))
+
+    @classmethod
+    def parse(cls, text: str) -> Period:
+        """Return the period that a text such as `2026-11` names. Raises `InvalidRequest` for any other text."""
+        if (found := _MONTH.fullmatch(text.strip())) is None:
+            raise InvalidRequest("Give the month with its year, such as 2026-11.", field="month")
+        return cls(date(int(found[1]), int(found[2]), 1))
 
     @property
     def since(self) -> datetime:
