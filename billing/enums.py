@@ -14,6 +14,27 @@ class Meter(StrEnum):
     INSTANCES = "instances"
 
 
+class BudgetBasis(StrEnum):
+    """What a threshold compares with its budget."""
+
+    SPENT = "spent"
+    FORECAST = "forecast"
+
+
+class BudgetAction(StrEnum):
+    """What happens when a threshold is reached, from the mildest on. Each action also sends a mail."""
+
+    TELL = "tell"
+    ASK = "ask"
+    SUSPEND_AT_NIGHT = "suspend_at_night"
+    SUSPEND = "suspend"
+
+    @property
+    def needs_arming(self) -> bool:
+        """Whether it suspends clusters without asking."""
+        return self in (BudgetAction.SUSPEND_AT_NIGHT, BudgetAction.SUSPEND)
+
+
 class ChargeKind(StrEnum):
     """What a line of a statement or invoice is for."""
 

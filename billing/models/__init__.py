@@ -1,6 +1,7 @@
 """Billing's tables. Amounts are integers in minor units."""
 
 from billing.models.accounts import BillingAccount
+from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.invoices import Invoice, InvoiceLine
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.plans import Plan, Subscription
@@ -8,6 +9,8 @@ from billing.models.prices import Price, PriceBook
 
 __all__ = [
     "BillingAccount",
+    "Budget",
+    "BudgetThreshold",
     "ClosedPeriod",
     "InstanceCount",
     "Invoice",
