@@ -305,6 +305,8 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
 }
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 BILLING_CURRENCY = env.text("BILLING_CURRENCY", "EUR")
+BILLING_REVIEW_HOURS = env.number("BILLING_REVIEW_HOURS", 72)
+BILLING_DUE_DAYS = env.number("BILLING_DUE_DAYS", 14)
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
 # --- Observability ---------------------------------------------------------------------------------------------------

@@ -24,13 +24,13 @@ def record(actor: Actor, *, action: str, target: Model, changes: Changes | None 
         action: a noun and a past-tense verb, such as `cluster.created`.
         changes: field name -> (before, after). Never a secret, never workflow data.
     """
-    record_about(
-        actor,
-        action=action,
-        target_kind=kind_of(target),
-        target_id=str(target.pk),
-        organization_id=_organization_of(target) or actor.organization_id,
-        changes=changes,
+    _build_event(actor, action, changes, **_identify(actor, target)).save(force_insert=True)
+
+
+def record_each(actor: Actor, *, action: str, changes: Mapping[Model, Changes]) -> None:
+    """Record an event like `record` for each of many targets. One statement."""
+    AuditEvent.objects.bulk_create(
+        _build_event(actor, action, changed, **_identify(actor, target)) for target, changed in changes.items()
     )
 
 
@@ -44,17 +44,25 @@ def record_about(
     changes: Changes | None = None,
 ) -> None:
     """Record an event like `record`, for a target that is not a database row, such as a backup file."""
-    AuditEvent.objects.create(
-        organization_id=organization_id,
+    target = {"target_kind": target_kind, "target_id": target_id, "organization_id": organization_id}
+    _build_event(actor, action, changes, **target).save(force_insert=True)
+
+
+def _identify(actor: Actor, target: Model) -> dict[str, Any]:
+    organization_id = _organization_of(target) or actor.organization_id
+    return {"target_kind": kind_of(target), "target_id": str(target.pk), "organization_id": organization_id}
+
+
+def _build_event(actor: Actor, action: str, changes: Changes | None, **target: Any) -> AuditEvent:
+    return AuditEvent(
         actor_kind=actor.kind.value,
         actor_id=actor.principal_id,
         actor_label=actor.label,
         source_address=actor.source_address,
         request_id=actor.request_id,
         action=action,
-        target_kind=target_kind,
-        target_id=target_id,
         changes={field: [_to_json(value) for value in pair] for field, pair in (changes or {}).items()},
+        **target,
     )
 
 

@@ -1,22 +1,26 @@
 """Billing's tables. Amounts are integers in minor units."""
 
 from billing.models.accounts import BillingAccount
-from billing.models.invoices import Invoice, InvoiceLine
+from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.plans import Plan, Subscription
 from billing.models.prices import Price, PriceBook
 
 __all__ = [
+    "Adjustment",
     "BillingAccount",
     "ClosedPeriod",
+    "DraftProgress",
     "InstanceCount",
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "NumberSeries",
     "Plan",
     "Price",
     "PriceBook",
     "Resource",
     "Subscription",
+    "UnannouncedInvoice",
     "UsageSpan",
 ]

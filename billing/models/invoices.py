@@ -5,18 +5,23 @@ from __future__ import annotations
 import uuid
 
 from django.db import models
+from django.db.models import F, Q
+from django.db.models.functions import Now
 
 from billing.enums import ChargeKind, InvoiceKind, Meter, TaxCategory, choices_of
 from tenants.models import OwnedByOrganization
 
+MAX_REASON_LENGTH = 150
+
 
 class Invoice(OwnedByOrganization):
-    """An invoice or a credit note. It is a draft until it has a number."""
+    """An invoice or a credit note. It is a draft until it has a number. From then on the database refuses changes."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     kind = models.CharField(max_length=12, choices=choices_of(InvoiceKind))
     month = models.DateField()
     credits = models.ForeignKey("self", null=True, blank=True, on_delete=models.PROTECT, related_name="credit_notes")
+    created_at = models.DateTimeField()
     review_until = models.DateTimeField()
     number = models.CharField(max_length=32, blank=True)
     issued_on = models.DateField(null=True, blank=True)
@@ -30,6 +35,16 @@ class Invoice(OwnedByOrganization):
     net = models.BigIntegerField()
     tax = models.BigIntegerField()
 
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(
+                fields=["organization", "month"], condition=Q(credits=None), name="invoice_once_a_month"
+            ),
+            models.UniqueConstraint(fields=["number"], condition=~Q(number=""), name="invoice_number_once"),
+            models.CheckConstraint(condition=Q(net__gte=0, tax__gte=0), name="invoice_not_negative"),
+        ]
+        indexes = [models.Index(F("month"), F("organization"), condition=Q(number=""), name="invoice_drafts")]
+
     def __str__(self) -> str:
         return self.number or f"Draft for {self.month:%B %Y}"
 
@@ -38,9 +53,28 @@ class Invoice(OwnedByOrganization):
         """The amount with tax."""
         return self.net + self.tax
 
+    @property
+    def is_final(self) -> bool:
+        """Whether it has been issued."""
+        return bool(self.number)
+
+
+class Adjustment(OwnedByOrganization):
+    """An operator's charge, or with a negative amount a credit. What no invoice line has used of it is still open."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    month = models.DateField(verbose_name="first month")
+    currency = models.CharField(max_length=3)
+    amount = models.BigIntegerField()
+    reason = models.CharField(max_length=MAX_REASON_LENGTH)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+
+    def __str__(self) -> str:
+        return self.reason
+
 
 class InvoiceLine(OwnedByOrganization):
-    """A stored `rating.Charge`. Only usage has a meter, a tier and shares."""
+    """A stored `rating.Charge`. Only usage has a tier. Usage and late usage have a meter and shares."""
 
     invoice = models.ForeignKey(Invoice, on_delete=models.CASCADE, related_name="lines")
     position = models.PositiveSmallIntegerField()
@@ -58,6 +92,44 @@ class InvoiceLine(OwnedByOrganization):
     amount = models.BigIntegerField()
     # For each resource: its `id`, `name`, `region`, `quantity` and `amount`.
     shares = models.JSONField(default=list)
+    adjustment = models.ForeignKey(Adjustment, null=True, blank=True, on_delete=models.PROTECT, related_name="lines")
 
     class Meta:
         ordering = ["position"]
+
+
+class DraftProgress(models.Model):
+    """How far a month has been drafted. Organizations are drafted in the order of their ids."""
+
+    month = models.DateField(primary_key=True)
+    drafted_through = models.UUIDField(default=uuid.UUID(int=0))
+    is_finished = models.BooleanField(default=False)
+
+    def __str__(self) -> str:
+        return f"{self.month:%Y-%m}"
+
+
+class NumberSeries(models.Model):
+    """The last number of a kind of invoice. A sequence would leave a gap after each rollback.
+
+    A series is held after the database was restored, because later numbers may have been issued.
+    """
+
+    kind = models.CharField(primary_key=True, max_length=12, choices=choices_of(InvoiceKind))
+    last = models.PositiveIntegerField(default=0)
+    is_held = models.BooleanField(default=False)
+
+    class Meta:
+        verbose_name_plural = "number series"
+
+    def __str__(self) -> str:
+        return f"{self.get_kind_display()} numbers"
+
+
+class UnannouncedInvoice(models.Model):
+    """A final invoice whose mails have not been queued yet."""
+
+    invoice = models.OneToOneField(Invoice, primary_key=True, on_delete=models.CASCADE, related_name="+")
+
+    def __str__(self) -> str:
+        return str(self.invoice)

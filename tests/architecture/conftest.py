@@ -17,6 +17,7 @@ from provisioning import access, services
 from provisioning.models import Cluster
 from tenants import services as tenancy
 from tenants.models import Organization
+from tests.billing.invoice_rows import make_invoice
 from tests.conftest import set_role
 from tests.factories import Person, make_credential, make_invitation, unique
 from tests.provisioning.conftest import cluster_request, region
@@ -73,6 +74,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
         "member_id": str(developer.membership.pk),
         "membership_id": str(developer.membership.pk),
         "invitation_id": str(invitation.pk),
+        "invoice_id": str(make_invoice(owner.organization).pk),
     }
     api_ids = {"credential_id": str(rest.credential.pk), "secret_id": str(rest.secret_row.pk)}
     return TenantResources(owner, operation.cluster, ids, api_ids)

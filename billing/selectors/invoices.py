@@ -1,0 +1,38 @@
+"""Reads an organization's invoices and credit notes, drafts included."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.db.models import QuerySet
+
+from billing.models import Invoice
+from common.errors import NotFound
+from tenants.actor import Actor
+from tenants.paging import Page, Slice, slice_newest_first
+from tenants.roles import Permission
+
+
+def list_invoices(actor: Actor) -> list[Invoice]:
+    """Return them all, the latest month first. Credit notes follow their invoice."""
+    actor.require(Permission.BILLING_READ)
+    return list(_select_own(actor).order_by("-month", "created_at", "number"))
+
+
+def page_invoices(actor: Actor, page: Page) -> Slice[Invoice]:
+    """Return one page of them, the newest first."""
+    actor.require(Permission.BILLING_READ)
+    return slice_newest_first(_select_own(actor), page)
+
+
+def get_invoice(actor: Actor, invoice_id: UUID) -> Invoice:
+    """Return one of them. Raises `NotFound` or `NotPermitted`."""
+    actor.require(Permission.BILLING_READ)
+    invoice = _select_own(actor).filter(pk=invoice_id).first()
+    if invoice is None:
+        raise NotFound("There is no such invoice in this organization.")
+    return invoice
+
+
+def _select_own(actor: Actor) -> QuerySet[Invoice]:
+    return Invoice.objects.for_organization(actor.organization).select_related("credits")

@@ -1,0 +1,96 @@
+"""Stores statements as draft invoices."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict
+from datetime import datetime
+from typing import Any
+from uuid import UUID, uuid5
+
+from billing.enums import ChargeKind, InvoiceKind
+from billing.models import Invoice, InvoiceLine, Resource
+from billing.pricing.descriptions import describe_charge
+from billing.pricing.periods import Period
+from billing.pricing.rating import Charge
+from billing.pricing.tax import choose_tax_rule
+from billing.selectors.accounts import load_buyers, load_seller
+from billing.selectors.statements import MonthlyStatement, compute_statements
+
+
+def write_drafts(
+    *, organization_ids: Collection[UUID], period: Period, now: datetime, review_until: datetime
+) -> list[Invoice]:
+    """Draft an ended period for those of these organizations that need an invoice. Needs `lock_invoices`."""
+    invoiced = Invoice.objects.filter(organization_id__in=organization_ids, month=period.month)
+    waiting = set(organization_ids) - set(invoiced.values_list("organization_id", flat=True))
+    statements = compute_statements(waiting, period, now=period.until)
+    drafts = [
+        Invoice(
+            # A second draft keeps the address of the first, even if a restore has removed that one.
+            id=uuid5(organization_id, str(period)),
+            organization_id=organization_id,
+            kind=InvoiceKind.INVOICE,
+            month=period.month,
+            created_at=now,
+            review_until=review_until,
+            currency=statement.currency,
+            net=statement.net,
+        )
+        for organization_id, statement in statements.items()
+        if _needs_invoice(statement)
+    ]
+    set_parties_and_tax(drafts)
+    Invoice.objects.bulk_create(drafts)
+    rows = Resource.objects.filter(organization_id__in=[draft.organization_id for draft in drafts])
+    resources = {
+        key: {"name": name, "region": region} for key, name, region in rows.values_list("pk", "name", "region")
+    }
+    InvoiceLine.objects.bulk_create(
+        _build_line(draft, position, charge, resources)
+        for draft in drafts
+        for position, charge in enumerate(statements[draft.organization_id].charges, 1)
+    )
+    return drafts
+
+
+def set_parties_and_tax(drafts: Sequence[Invoice]) -> None:
+    """Copy today's seller and buyers into the drafts, with the tax that follows from them. The caller saves them."""
+    seller, buyers = load_seller(), load_buyers([draft.organization_id for draft in drafts])
+    for draft in drafts:
+        buyer = buyers[draft.organization_id]
+        rule = choose_tax_rule(seller, buyer)
+        draft.seller, draft.buyer = asdict(seller), asdict(buyer)
+        draft.tax_category, draft.tax_percent, draft.tax = rule.category, rule.percent, rule.apply(draft.net)
+
+
+def _needs_invoice(statement: MonthlyStatement) -> bool:
+    # An invoice over nothing is worth sending only as the record of where an adjustment went.
+    return statement.net > 0 or any(
+        charge.amount for charge in statement.charges if charge.kind is ChargeKind.ADJUSTMENT
+    )
+
+
+def _build_line(draft: Invoice, position: int, charge: Charge, resources: Mapping[UUID, dict[str, Any]]) -> InvoiceLine:
+    line = InvoiceLine(
+        organization_id=draft.organization_id,
+        invoice_id=draft.pk,
+        position=position,
+        kind=charge.kind,
+        description=describe_charge(charge),
+        since=charge.terms.since,
+        until=charge.terms.until,
+        price_book=charge.terms.prices.title if charge.terms.prices else "",
+        meter=charge.meter or "",
+        size=charge.size,
+        quantity=charge.quantity,
+        amount=charge.amount,
+        shares=[
+            {"id": str(share.resource_id), "quantity": share.quantity, "amount": share.amount}
+            | resources[share.resource_id]
+            for share in charge.shares
+        ],
+    )
+    if charge.tier:
+        line.above, line.price, line.per = charge.tier.above, charge.tier.price, charge.tier.per
+    return line

@@ -1,0 +1,73 @@
+"""Numbers invoices and credit notes without gaps."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
+
+from django.conf import settings
+from django.db import connection, transaction
+
+from billing.enums import InvoiceKind
+from billing.errors import NumbersHeld
+from billing.models import Invoice, NumberSeries, PriceBook, UnannouncedInvoice
+from common.errors import Conflict, InvalidRequest
+from tenants import audit
+from tenants.actor import Actor
+
+_PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
+_SET_WHEN_ISSUED = ("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax")
+
+
+@contextmanager
+def lock_invoices() -> Iterator[None]:
+    """Run the block in a transaction, as the only writer of invoices. A process that dies releases the lock."""
+    with transaction.atomic():
+        with connection.cursor() as cursor:
+            cursor.execute("SELECT pg_advisory_xact_lock(hashtext('flowplane.invoices'))")
+        yield
+
+
+def format_number(kind: InvoiceKind, counter: int) -> str:
+    """Return a number as documents show it, such as `INV-000042`."""
+    return f"{_PREFIXES[kind]}-{counter:06}"
+
+
+def issue_drafts(*, kind: InvoiceKind, drafts: Sequence[Invoice], now: datetime) -> None:
+    """Give stored drafts the next numbers, which makes them final. Needs `lock_invoices`. Raises `NumbersHeld`."""
+    series, _ = NumberSeries.objects.get_or_create(kind=kind)
+    if series.is_held:
+        raise NumbersHeld(
+            "The database was restored, so later numbers may have been issued already. An operator has to confirm the "
+            "last number under “Number series”. Drafts are kept until then."
+        )
+    today = now.astimezone(UTC).date()
+    due_on = today + timedelta(days=settings.BILLING_DUE_DAYS) if kind is InvoiceKind.INVOICE else None
+    for draft in drafts:
+        series.last += 1
+        draft.number, draft.issued_on, draft.due_on = format_number(kind, series.last), today, due_on
+    series.save()
+    # `bulk_update` would build a CASE with a branch for each row and field, which takes several times as long.
+    Invoice.objects.bulk_create(drafts, update_conflicts=True, unique_fields=["id"], update_fields=_SET_WHEN_ISSUED)
+    UnannouncedInvoice.objects.bulk_create(UnannouncedInvoice(invoice=draft) for draft in drafts)
+
+
+@lock_invoices()
+def hold_numbers() -> None:
+    """Stop numbering, because the database is stale. An installation without prices has issued nothing."""
+    if PriceBook.objects.exists() or NumberSeries.objects.exists():
+        for kind in InvoiceKind:
+            NumberSeries.objects.update_or_create(kind=kind, defaults={"is_held": True})
+
+
+@lock_invoices()
+def resume_numbers(*, actor: Actor, kind: InvoiceKind, last: int) -> None:
+    """Continue a held series after the last number that was really issued. Raises `Conflict` or `InvalidRequest`."""
+    series = NumberSeries.objects.filter(kind=kind, is_held=True).first()
+    if series is None:
+        raise Conflict("This series is not held, so it continues by itself.")
+    if last < series.last:
+        raise InvalidRequest(f"{format_number(kind, series.last)} has been issued. Enter {series.last} or more.")
+    audit.record(actor, action="operator.numberseries.resumed", target=series, changes={"last": (series.last, last)})
+    NumberSeries.objects.filter(kind=kind).update(last=last, is_held=False)

@@ -1,0 +1,45 @@
+"""Invoices for tests, made by the real services."""
+
+from datetime import timedelta
+
+from billing.enums import Meter
+from billing.models import PriceBook
+from billing.services.drafts import write_drafts
+from billing.services.invoices import DRAFT_DELAY, finalize_drafts
+from billing.services.numbers import lock_invoices
+from tenants.actor import SYSTEM
+from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource, make_span
+
+REVIEW = timedelta(hours=72)
+
+
+def make_usage(organization, period=NOVEMBER):
+    """Give the organization two clusters in this period only, of which one was resized. Return that one."""
+    orders, payments = make_resource(organization), make_resource(organization, "payments")
+    resized_at = period.since + timedelta(hours=206)
+    make_span(orders, period.since, resized_at)
+    make_span(orders, resized_at, period.until, size="medium")
+    make_span(payments, period.since, period.until)
+    make_span(orders, period.since, period.until, meter=Meter.STORAGE, level=10 * 1024)
+    make_count(orders, resized_at, 812_000)
+    make_count(payments, resized_at, 720_000)
+    return orders
+
+
+def make_draft(organization, period=NOVEMBER):
+    """Return a draft with five lines. The free plan gets a price book unless it has one. The period stays open."""
+    if not PriceBook.objects.filter(plan="free").exists():
+        make_price_book()
+    make_usage(organization, period)
+    now = period.until + DRAFT_DELAY
+    with lock_invoices():
+        (draft,) = write_drafts(organization_ids=[organization.pk], period=period, now=now, review_until=now + REVIEW)
+    return draft
+
+
+def make_invoice(organization, period=NOVEMBER):
+    """Return a final invoice with the lines of `make_draft`, issued on the fourth of the next month."""
+    invoice = make_draft(organization, period)
+    with lock_invoices():
+        finalize_drafts(actor=SYSTEM, drafts=[invoice], now=invoice.review_until)
+    return invoice
