@@ -2,24 +2,28 @@
 
 from billing.models.accounts import BillingAccount
 from billing.models.budgets import Budget, BudgetThreshold
-from billing.models.invoices import Invoice, InvoiceLine
+from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.plans import Plan, Subscription
 from billing.models.prices import Price, PriceBook
 
 __all__ = [
+    "Adjustment",
     "BillingAccount",
     "Budget",
     "BudgetThreshold",
     "ClosedPeriod",
+    "DraftProgress",
     "InstanceCount",
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "NumberSeries",
     "Plan",
     "Price",
     "PriceBook",
     "Resource",
     "Subscription",
+    "UnannouncedInvoice",
     "UsageSpan",
 ]
