@@ -17,6 +17,7 @@ from console.views import (
     mailbox,
     operations,
     organization,
+    sleep,
 )
 from console.workflows import urls as workflows
 
@@ -42,6 +43,8 @@ urlpatterns = [
     path(_CLUSTER, clusters.cluster_page, name="cluster"),
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
     path(f"{_CLUSTER}/settings", clusters.cluster_settings, name="cluster_settings"),
+    path(f"{_CLUSTER}/sleep-calendar", sleep.calendar, name="cluster_sleep_calendar"),
+    path(f"{_CLUSTER}/sleep-calendar/remove", sleep.calendar_remove, name="cluster_sleep_calendar_remove"),
     path(f"{_CLUSTER}/delete", clusters.cluster_delete, name="cluster_delete"),
     path(f"{_CLUSTER}/connect", connect.connect, name="cluster_connect"),
     path(f"{_CLUSTER}/connect/live", connect.connect_live, name="cluster_connect_live"),

@@ -325,3 +325,12 @@ def summarize(
     # An available engine is never shown as unhealthy, even with actions pending.
     is_changing = operation is not None or is_true(current, ConditionType.AVAILABLE)
     return Phase.UPDATING if is_changing else Phase.UNHEALTHY
+
+
+class SleepReason(StrEnum):
+    """Why a cluster was suspended, if that was not simply a person's request."""
+
+    CALENDAR = "calendar"
+    BUDGET_AT_NIGHT = "budget_at_night"
+    BUDGET = "budget"
+    BUDGET_CONFIRMED = "budget_confirmed"

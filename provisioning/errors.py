@@ -278,3 +278,9 @@ class ClusterQuarantined(Permanent):
     """Several reconciliations in a row crashed their worker, so the next one was not started."""
 
     code = "worker_keeps_dying"
+
+
+class ConfirmationNeeded(Conflict):
+    """A person must confirm that this cluster may sleep."""
+
+    code = "confirmation_needed"

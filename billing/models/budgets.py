@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import uuid
+from datetime import datetime
 
 from django.db import models
 from django.db.models.functions import Now
 
 from billing.enums import BudgetAction, BudgetBasis, choices_of
+from billing.pricing.periods import Period
+from billing.pricing.thresholds import BudgetRules, Threshold
 from tenants.models import OwnedByOrganization
 
 
@@ -36,6 +39,12 @@ class Budget(OwnedByOrganization):
     def __str__(self) -> str:
         return f"Budget of {self.organization}"
 
+    @property
+    def rules(self) -> BudgetRules:
+        """What a member has chosen. One query, unless the thresholds are prefetched."""
+        thresholds = tuple(sorted(row.rule for row in self.thresholds.all()))
+        return BudgetRules(self.amount, self.currency, thresholds, self.night_starts, self.night_ends, self.time_zone)
+
 
 class BudgetThreshold(OwnedByOrganization):
     """A share of a budget, and what happens when it is reached. It fires once a month."""
@@ -53,4 +62,13 @@ class BudgetThreshold(OwnedByOrganization):
         ordering = ["percent", "basis", "action"]
 
     def __str__(self) -> str:
-        return f"{self.percent} % {self.basis}: {self.action}"
+        return str(self.rule)
+
+    @property
+    def rule(self) -> Threshold:
+        """What a member has chosen."""
+        return Threshold(self.percent, BudgetBasis(self.basis), BudgetAction(self.action))
+
+    def find_firing(self, now: datetime) -> datetime | None:
+        """Return when it fired in the month of `now`, if it has."""
+        return self.fired_at if self.fired_at and self.fired_at >= Period.at(now).since else None

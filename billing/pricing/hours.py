@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from functools import cache
@@ -16,6 +17,8 @@ EVERY_DAY = frozenset(range(len(WEEKDAYS)))
 _DAY = timedelta(days=1)
 # Longer than any pause, also if daylight saving swallows one week's only hour.
 _MARGIN = timedelta(days=15)
+_NOON, _MIDNIGHT = 12, 24
+_TIME_OF_DAY = re.compile(r"(?P<hour>\d\d?)(?:[:.h]?(?P<minute>[0-5]\d)(?::00)?)?(?:h|(?P<half>[ap])\.?m\.?)?", re.ASCII)
 
 Interval = tuple[datetime, datetime]
 
@@ -39,8 +42,18 @@ class WeeklyHours:
         return [(start, end) for start, end in pauses if start < end and start < until and end > since]
 
     def find_pause(self, now: datetime) -> Interval:
-        """Return the pause that contains `now`, or else the next one. There must be pauses."""
+        """Return the pause that contains `now`, or else the next one. `share_paused` must be above 0."""
         return self.list_pauses(now, now + _MARGIN)[0]
+
+    @property
+    def share_paused(self) -> float:
+        """How much of an ordinary week the pauses take."""
+        hours = (datetime.combine(date.min, self.ends) - datetime.combine(date.min, self.starts)) % _DAY or _DAY
+        return 1 - len(self.weekdays) * hours / (len(WEEKDAYS) * _DAY)
+
+    def __str__(self) -> str:
+        days = ", ".join(WEEKDAYS[day][:3].capitalize() for day in sorted(self.weekdays))
+        return f"{days}, {self.starts:%H:%M} to {self.ends:%H:%M}, {self.time_zone}"
 
     def _list_runs(self, first: date, last: date) -> Iterator[Interval]:
         zone = ZoneInfo(self.time_zone)
@@ -50,6 +63,27 @@ class WeeklyHours:
                 end = datetime.combine(day if self.ends > self.starts else day + _DAY, self.ends, zone).astimezone(UTC)
                 if start < end:
                     yield start, end
+
+
+def parse_time_of_day(text: str, *, field: str) -> time:
+    """Return a time such as `19:30`, `7`, `07.00`, `7pm` or `24:00`. Raises `InvalidRequest`."""
+    found = _TIME_OF_DAY.fullmatch("".join(text.lower().split()))
+    if found:
+        hour, minute, half = int(found["hour"]), int(found["minute"] or 0), found["half"]
+        if half and 1 <= hour <= _NOON:
+            return time(hour % _NOON + (_NOON if half == "p" else 0), minute)
+        if not half and (hour, minute) <= (_MIDNIGHT, 0):
+            return time(hour % _MIDNIGHT, minute)
+    raise InvalidRequest("Give a time of day, such as 07:30 or 19:00.", field=field)
+
+
+def parse_weekdays(names: Iterable[str]) -> frozenset[int]:
+    """Return the numbers of weekdays such as `Monday` or `mon`. Raises `InvalidRequest`."""
+    numbers = {name: number for number, day in enumerate(WEEKDAYS) for name in (day, day[:3])}
+    typed = {name.strip().lower() for name in names}
+    if not typed or not typed <= numbers.keys():
+        raise InvalidRequest(f"Choose one or more of: {', '.join(WEEKDAYS)}.", field="weekdays")
+    return frozenset(numbers[name] for name in typed)
 
 
 def clean_time_zone(text: str) -> str:

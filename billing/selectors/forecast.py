@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from datetime import UTC, datetime
 from uuid import UUID
 
@@ -11,13 +12,13 @@ from billing.enums import Meter
 from billing.models import UsageSpan
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, Forecast, price_forecast, project_usage
-from billing.pricing.rating import Terms
+from billing.pricing.rating import Terms, rate
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
 
-__all__ = ["Forecast", "forecast_month", "forecast_months", "load_history"]
+__all__ = ["Forecast", "estimate_saving", "forecast_month", "forecast_months", "load_history"]
 
 
 def forecast_month(organization_id: UUID, now: datetime) -> Forecast:
@@ -66,3 +67,27 @@ def _measure_terms(organization_ids: Collection[UUID], now: datetime) -> dict[UU
     windows = [UsageWindow(key, terms.since, min(terms.until, now)) for key, terms in begun]
     usage = {(it.organization_id, it.since): used for it, used in zip(windows, measure_usage(windows), strict=True)}
     return {key: [(terms, usage.get((key, terms.since), [])) for terms in all_terms[key]] for key in all_terms}
+
+
+def estimate_saving(
+    organization_id: UUID, resource_id: UUID, size: str, *, share_asleep: float, now: datetime
+) -> tuple[int, str]:
+    """Return how much less a month costs if a resource sleeps for a share of it instead of never, and the currency.
+
+    The organization's other resources count as they run now, because they share the tiers and the commitment.
+    """
+    period, currency = Period.at(now), load_currencies([organization_id])[organization_id]
+    present = next(it for it in load_terms({organization_id: currency}, period)[organization_id] if now < it.until)
+    terms = replace(present, since=period.since, until=period.until)
+    seconds = int((period.until - period.since).total_seconds())
+    others = [
+        replace(level, quantity=level.quantity * seconds)
+        for level in _load_levels([organization_id])[organization_id]
+        if (level.resource_id, level.meter) != (resource_id, Meter.RUNNING_TIME)
+    ]
+
+    def price(share: float) -> int:
+        running = Usage(resource_id, Meter.RUNNING_TIME, size, round(share * seconds))
+        return sum(charge.amount for charge in rate(terms, [*others, running], until=period.until))
+
+    return price(1) - price(1 - share_asleep), currency

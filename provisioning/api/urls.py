@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, files, views
+from provisioning.api import archives, backups, files, sleep, views
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
 _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
@@ -16,6 +16,7 @@ urlpatterns = [
     path(_CLUSTER, views.ClusterView.as_view(), name="cluster"),
     path(f"{_CLUSTER}/suspend", views.SuspendView.as_view(), name="cluster-suspend"),
     path(f"{_CLUSTER}/resume", views.ResumeView.as_view(), name="cluster-resume"),
+    path(f"{_CLUSTER}/sleep-calendar", sleep.SleepCalendarView.as_view(), name="cluster-sleep-calendar"),
     path(f"{_CLUSTER}/restore", views.RestoreView.as_view(), name="cluster-restore"),
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),

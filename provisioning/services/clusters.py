@@ -482,7 +482,7 @@ def _apply_change(
         former_validator: replaces `validator` for a cluster on a former engine.
         release: the target of an upgrade or downgrade.
     """
-    row, situation = _lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
+    row, situation = lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
     change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
     if not change.changes:
         return _operation_for_noop(actor, row, change.kind)
@@ -519,13 +519,14 @@ def _completion_fields() -> dict[str, Any]:
 def require_change(actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change) -> None:
     """Raise what the change would raise whatever its arguments are. No lock is held afterwards."""
     with transaction.atomic():
-        _lock_for_change(actor, cluster_id, expected_generation, requested)
+        lock_for_change(actor, cluster_id, expected_generation, requested)
         transaction.set_rollback(True)
 
 
-def _lock_for_change(
+def lock_for_change(
     actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change, *, release: str = ""
 ) -> tuple[Cluster, Situation]:
+    """Lock a cluster for a change. Raises why the actor may not make that change now."""
     actor.require(policy.permission_for_change(requested))
     row = _lock_cluster(actor, cluster_id, expected_generation)
     situation = read.load_situation(row, now_of(row))

@@ -22,7 +22,7 @@ from provisioning.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import alert_mails, schedules, store_cleanup
+from provisioning.services import alert_mails, schedules, sleep, store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
@@ -37,6 +37,7 @@ REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
 STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
+SLEEP_EVERY_SECONDS = 10.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
 RETENTION_EVERY_SECONDS = 300.0
@@ -66,6 +67,7 @@ class Command(BaseCommand):
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
+            (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),

@@ -1,0 +1,139 @@
+"""Compares budgets with what is spent and forecast, fires their thresholds, and mails about them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import QuerySet
+
+from billing.enums import BudgetAction
+from billing.models import Budget, BudgetThreshold
+from billing.pricing.money import format_money
+from billing.pricing.periods import Period
+from billing.pricing.thresholds import Threshold
+from billing.selectors.forecast import forecast_months
+from billing.selectors.recipients import list_recipients
+from billing.selectors.statements import compute_statements
+from tenants import audit, mail
+from tenants import services as tenancy
+from tenants.actor import SYSTEM
+from tenants.models import MailKind, Membership, OutgoingMail
+from tenants.roles import PERMISSIONS, Permission
+
+# Instances are counted by the hour.
+INTERVAL = timedelta(hours=1)
+# A batch whose clock process has crashed is due again after this time.
+CLAIM_TTL = timedelta(minutes=5)
+BATCH = 200
+
+_DECIDERS = [role for role, has in PERMISSIONS.items() if {Permission.BILLING_WRITE, Permission.CLUSTERS_WRITE} <= has]
+
+
+@dataclass(frozen=True, slots=True)
+class ThresholdTopic(mail.MailTopic):
+    """What the mail about a threshold says. `name` is the organization's, and the amounts are formatted."""
+
+    threshold: Threshold
+    amount: str
+    spent: str
+    forecast: str
+    night: str
+    is_armed: bool
+
+
+def list_due(now: datetime) -> QuerySet[Budget]:
+    """Return the budgets whose evaluation is due."""
+    return Budget.objects.filter(due_at__lte=now)
+
+
+@transaction.atomic
+def claim_due(*, now: datetime) -> list[UUID]:
+    """Return a batch of due budgets that no other clock process has. A batch that fails delays no other."""
+    due = list_due(now).order_by("due_at").select_for_update(skip_locked=True)
+    budget_ids = list(due.values_list("pk", flat=True)[:BATCH])
+    Budget.objects.filter(pk__in=budget_ids).update(due_at=now + CLAIM_TTL)
+    return budget_ids
+
+
+@transaction.atomic
+def evaluate_budgets(*, budget_ids: Collection[UUID], now: datetime) -> list[UUID]:
+    """Evaluate budgets, and return the organizations whose armed budget now suspends clusters.
+
+    A firing, its audit event and its mails are one transaction under the budget's lock, so they happen once.
+    """
+    rows = Budget.objects.filter(pk__in=budget_ids).order_by("pk").select_for_update()
+    budgets = {row.organization_id: row for row in rows.prefetch_related("thresholds")}
+    statements, forecasts = compute_statements(budgets, Period.at(now), now=now), forecast_months(budgets, now)
+    for key, budget in budgets.items():
+        budget.due_at = min(now + INTERVAL, Period.at(now).until)
+        budget.spent, budget.forecast = statements[key].net, forecasts[key].net
+        # An amount means nothing in another currency.
+        budget.evaluated_at = now if statements[key].currency == budget.currency else None
+        if budget.evaluated_at:
+            _fire_reached(budget, now)
+    _save_evaluations(budgets.values())
+    return [key for key, budget in budgets.items() if budget.armed_at and _has_fired_suspension(budget, now)]
+
+
+def register_topics() -> None:
+    """Tell the mail queue how to find the threshold of these mails."""
+    mail.TOPIC_FINDERS[MailKind.BUDGET_THRESHOLD] = _find_topic
+
+
+def _save_evaluations(budgets: Collection[Budget]) -> None:
+    # The rows exist. An upsert takes a fraction of the time that `bulk_update` needs to build its statement.
+    fields = ["due_at", "spent", "forecast", "evaluated_at"]
+    Budget.objects.bulk_create(budgets, update_conflicts=True, unique_fields=["pk"], update_fields=fields)
+
+
+def _has_fired_suspension(budget: Budget, now: datetime) -> bool:
+    return any(row.rule.action.needs_arming and row.find_firing(now) for row in budget.thresholds.all())
+
+
+def _fire_reached(budget: Budget, now: datetime) -> None:
+    for row in budget.thresholds.all():
+        if not row.find_firing(now) and row.rule.is_reached(budget.amount, spent=budget.spent, forecast=budget.forecast):
+            _fire(budget, row, now)
+
+
+def _fire(budget: Budget, row: BudgetThreshold, now: datetime) -> None:
+    row.fired_at, row.answered_at = now, None
+    row.save(update_fields=["fired_at", "answered_at"])
+    changes = {name: (None, value) for name, value in {"threshold": str(row), **_format_amounts(budget)}.items()}
+    audit.record(SYSTEM, action="budget.threshold_reached", target=budget, changes=changes)
+    for address in _list_addresses(row):
+        tenancy.queue_mail(kind=MailKind.BUDGET_THRESHOLD, address=address, subject_id=str(row.pk))
+
+
+def _list_addresses(row: BudgetThreshold) -> list[str]:
+    """Return who gets mails about money. If clusters are concerned, add those who can decide about them."""
+    addresses = set(list_recipients(row.organization_id))
+    if row.action != BudgetAction.TELL:
+        members = Membership.objects.for_organization(row.organization_id)
+        addresses.update(members.filter(role__in=_DECIDERS, user__is_active=True).values_list("user__email", flat=True))
+    return sorted(addresses)
+
+
+def _format_amounts(budget: Budget) -> dict[str, str]:
+    return {name: format_money(getattr(budget, name), budget.currency) for name in ("amount", "spent", "forecast")}
+
+
+def _find_topic(queued: OutgoingMail) -> ThresholdTopic | None:
+    rows = BudgetThreshold.objects.filter(pk=UUID(queued.subject_id), answered_at=None)
+    row = rows.select_related("budget", "organization").first()
+    # After an outage of the mail server, the budget may have the figures of the next month.
+    if row is None or row.budget.evaluated_at is None or not row.find_firing(row.budget.evaluated_at):
+        return None
+    page = "/budget/question" if row.action == BudgetAction.ASK else "/budget"
+    return ThresholdTopic(
+        name=row.organization.name,
+        path=f"{page}?organization={row.organization_id}",
+        threshold=row.rule,
+        night=row.budget.rules.night,
+        is_armed=row.budget.armed_at is not None,
+        **_format_amounts(row.budget),
+    )

@@ -1,0 +1,90 @@
+"""The REST view of a cluster's sleep calendar."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+from uuid import UUID
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers, status
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from billing.pricing.hours import WEEKDAYS, WeeklyHours, parse_time_of_day, parse_weekdays
+from provisioning import selectors
+from provisioning.api.base import ActorView
+from provisioning.selectors import sleep as read
+from provisioning.services import sleep_requests
+from tenants.api.base import StrictSerializer, read_body
+from tenants.api.fields import one_of
+from tenants.db_time import database_now
+
+if TYPE_CHECKING:
+    from provisioning.models import Cluster
+    from provisioning.sleep_models import SleepCalendar
+
+
+class _Hours(StrictSerializer):
+    weekdays = serializers.ListField(child=one_of(WEEKDAYS)(), help_text="The days on which the cluster starts to run.")
+    starts = serializers.CharField(help_text="When the cluster is resumed, such as 08:00.")
+    ends = serializers.CharField(help_text="When it is suspended. Unless later than `starts`, on the next day.")
+    time_zone = serializers.CharField(help_text="An IANA name, such as Europe/Berlin.")
+
+
+class SleepCalendarChange(_Hours):
+    """The hours in which a cluster runs."""
+
+    is_confirmed = serializers.BooleanField(
+        default=False, help_text="Required, and only from a person, if the cluster is protected or not for development."
+    )
+
+
+class SleepCalendarSchema(_Hours):
+    """The hours in which a cluster runs. It sleeps at all other times."""
+
+    is_active = serializers.BooleanField(help_text="False if the cluster now needs a confirmation that this lacks.")
+    confirmed_by = serializers.CharField(allow_null=True)
+
+
+class SleepCalendarView(ActorView):
+    """One cluster's sleep calendar."""
+
+    @extend_schema(operation_id="get_sleep_calendar", summary="Read a sleep calendar", responses=SleepCalendarSchema)
+    def get(self, request: Request, cluster_id: UUID) -> Response:
+        """Return the hours in which the cluster runs, or 404 if it has no calendar."""
+        cluster = selectors.cluster(self.actor, cluster_id).row
+        return Response(_represent(read.get_calendar(cluster), cluster))
+
+    @extend_schema(
+        operation_id="set_sleep_calendar",
+        summary="Set a sleep calendar",
+        request=SleepCalendarChange,
+        responses=SleepCalendarSchema,
+    )
+    def put(self, request: Request, cluster_id: UUID) -> Response:
+        """Set the hours in which the cluster runs. Outside them it is suspended, also right now."""
+        cluster = selectors.cluster(self.actor, cluster_id).row
+        body = read_body(SleepCalendarChange, request)
+        starts, ends = (parse_time_of_day(body[name], field=name) for name in ("starts", "ends"))
+        hours = WeeklyHours(parse_weekdays(body["weekdays"]), starts, ends, body["time_zone"])
+        calendar = sleep_requests.save_calendar(
+            actor=self.actor, cluster_id=cluster_id, hours=hours, is_confirmed=body["is_confirmed"], now=database_now()
+        )
+        return Response(_represent(calendar, cluster))
+
+    @extend_schema(operation_id="delete_sleep_calendar", summary="Remove a sleep calendar", responses={204: None})
+    def delete(self, request: Request, cluster_id: UUID) -> Response:
+        """Remove the calendar. If it has suspended the cluster, the cluster is resumed."""
+        sleep_requests.remove_calendar(actor=self.actor, cluster_id=cluster_id, now=database_now())
+        return Response(status=status.HTTP_204_NO_CONTENT)
+
+
+def _represent(calendar: SleepCalendar, cluster: Cluster) -> dict[str, Any]:
+    return {
+        "weekdays": [WEEKDAYS[day] for day in calendar.weekdays],
+        "starts": f"{calendar.starts:%H:%M}",
+        "ends": f"{calendar.ends:%H:%M}",
+        "time_zone": calendar.time_zone,
+        "is_active": read.is_calendar_active(calendar, cluster),
+        "confirmed_by": calendar.confirmed_by or None,
+    }

@@ -1,0 +1,97 @@
+"""Reads sleep calendars, why clusters sleep, and what a budget would do to them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from django.db.models import Max, Q, QuerySet
+
+from billing.pricing.simulation import Simulation
+from billing.selectors.budgets import get_budget
+from billing.selectors.simulations import simulate_last_month
+from common.errors import NotFound
+from provisioning.enums import OperationKind, SleepReason, Stage
+from provisioning.models import Cluster, Operation
+from provisioning.policy.sleep import needs_confirmation
+from provisioning.sleep_models import SleepCalendar, SleepState
+from provisioning.spec import Lifecycle
+from tenants.actor import Actor, PrincipalKind
+from tenants.roles import Permission
+
+# The opposite of `policy.sleep.needs_confirmation`, as a filter for clusters.
+IS_DEVELOPMENT = Q(stage=Stage.DEV, is_protected=False, drill_of=None)
+TEMPORARY_REASONS = (SleepReason.CALENDAR, SleepReason.BUDGET_AT_NIGHT, SleepReason.BUDGET)
+
+
+@dataclass(frozen=True, slots=True)
+class BudgetSimulation:
+    """A budget's simulation, with the name of each cluster that would have slept, and for how many seconds."""
+
+    result: Simulation
+    slept: list[tuple[str, int]]
+
+
+def find_calendar(cluster: Cluster) -> SleepCalendar | None:
+    """Return a cluster's calendar, if it has one."""
+    return SleepCalendar.objects.for_organization(cluster.organization_id).filter(cluster=cluster).first()
+
+
+def get_calendar(cluster: Cluster) -> SleepCalendar:
+    """Return a cluster's calendar. Raises `NotFound`."""
+    if (calendar := find_calendar(cluster)) is None:
+        raise NotFound("This cluster has no sleep calendar.")
+    return calendar
+
+
+def is_calendar_active(calendar: SleepCalendar, cluster: Cluster) -> bool:
+    """Return whether a calendar applies. It does not if the cluster has come to need a confirmation that it lacks."""
+    return bool(calendar.confirmed_by) or not needs_confirmation(cluster.stage, is_protected=cluster.is_protected)
+
+
+def find_sleep(cluster: Cluster) -> SleepState | None:
+    """Return why a cluster sleeps, if it does. No query for one that runs."""
+    if cluster.lifecycle != Lifecycle.SUSPENDED:
+        return None
+    state = SleepState.objects.for_organization(cluster.organization_id).filter(cluster=cluster).first()
+    return state if state and is_asleep(state, cluster, find_overruled_at(cluster)) else None
+
+
+def is_asleep(state: SleepState, cluster: Cluster, overruled_at: datetime | None) -> bool:
+    """Return whether the cluster's suspension is still the one that the state describes."""
+    is_overruled = state.since is None or (overruled_at is not None and overruled_at > state.since)
+    return cluster.lifecycle == Lifecycle.SUSPENDED and not is_overruled
+
+
+def find_overruled_at(cluster: Cluster) -> datetime | None:
+    """Return when a person or a program last started or suspended the cluster. An undone deletion does neither."""
+    operations = Operation.objects.filter(Q(kind=OperationKind.CREATE) | Q(changes__has_key="lifecycle"))
+    requested = operations.exclude(actor_kind=PrincipalKind.SYSTEM).filter(cluster=cluster)
+    deletions = (OperationKind.DELETE, OperationKind.UNDO_DELETION)
+    latest: datetime | None = requested.exclude(kind__in=deletions).aggregate(at=Max("created_at"))["at"]
+    return latest
+
+
+def list_development_clusters(actor: Actor) -> list[Cluster]:
+    """Return the clusters that an armed budget may suspend."""
+    return list(_list_clusters(actor).filter(IS_DEVELOPMENT))
+
+
+def list_suspendable_clusters(actor: Actor) -> list[Cluster]:
+    """Return the clusters that a budget asks about: the unprotected ones that run, or will run again by themselves."""
+    sleeping = SleepState.objects.filter(reason__in=TEMPORARY_REASONS).values("cluster")
+    clusters = _list_clusters(actor).filter(Q(lifecycle=Lifecycle.RUNNING) | Q(pk__in=sleeping), is_protected=False)
+    return list(clusters.select_related("size"))
+
+
+def simulate_budget(actor: Actor, now: datetime) -> BudgetSimulation:
+    """Simulate the budget on last month. Clusters count with their latest stage, also those deleted since."""
+    clusters = Cluster.objects.for_organization(actor.organization).filter(IS_DEVELOPMENT)
+    names = dict(clusters.values_list("pk", "name"))
+    result = simulate_last_month(get_budget(actor), names, now)
+    return BudgetSimulation(result, sorted((names[key], seconds) for key, seconds in result.slept_seconds.items()))
+
+
+def _list_clusters(actor: Actor) -> QuerySet[Cluster]:
+    actor.require(Permission.CLUSTERS_READ)
+    return Cluster.objects.for_organization(actor.organization).counted().order_by("name")

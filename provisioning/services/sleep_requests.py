@@ -1,0 +1,99 @@
+"""What members and programs decide about sleep: a cluster's calendar, and the answer to a budget's question."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from datetime import datetime
+from uuid import UUID
+
+from django.db import transaction
+
+from billing.pricing.hours import WeeklyHours, clean_time_zone
+from billing.services.budgets import record_answer
+from common.errors import Conflict, InvalidRequest
+from provisioning.enums import SleepReason
+from provisioning.errors import ConfirmationNeeded
+from provisioning.models import Cluster
+from provisioning.policy import Change
+from provisioning.policy.sleep import needs_confirmation
+from provisioning.selectors import sleep as read
+from provisioning.services.clusters import lock_for_change, suspend_cluster
+from provisioning.services.sleep import request_checks
+from provisioning.sleep_models import SleepCalendar, SleepState
+from tenants import audit
+from tenants.actor import Actor, PrincipalKind
+from tenants.db_time import database_now
+
+
+@transaction.atomic
+def save_calendar(
+    *, actor: Actor, cluster_id: UUID, hours: WeeklyHours, is_confirmed: bool = False, now: datetime
+) -> SleepCalendar:
+    """Set the hours in which a cluster runs. Outside them it is suspended, also right now.
+
+    Raises:
+        ConfirmationNeeded: the cluster is protected or not for development, and no person has confirmed these hours.
+    """
+    cluster, _ = lock_for_change(actor, cluster_id, None, Change.SCHEDULE)
+    hours, before = clean_hours(hours), read.find_calendar(cluster)
+    if before and before.hours == hours and read.is_calendar_active(before, cluster):
+        return before
+    confirmed_by = _check_confirmation(actor, cluster, is_confirmed=is_confirmed)
+    fields = {"starts": hours.starts, "ends": hours.ends, "time_zone": hours.time_zone, "confirmed_by": confirmed_by}
+    calendar = SleepCalendar(
+        organization_id=actor.organization, cluster=cluster, weekdays=sorted(hours.weekdays), saved_at=now, **fields
+    )
+    calendar.save()
+    request_checks([cluster], now=now)
+    changes = {"cluster": (None, cluster.name), "runs": (before, hours), "confirmed_by": (None, confirmed_by)}
+    audit.record(actor, action="cluster.sleep_calendar_saved", target=cluster, changes=changes)
+    return calendar
+
+
+@transaction.atomic
+def remove_calendar(*, actor: Actor, cluster_id: UUID, now: datetime) -> None:
+    """Remove a cluster's calendar. If that has suspended the cluster, it is resumed. Raises `NotFound`."""
+    cluster, _ = lock_for_change(actor, cluster_id, None, Change.UPDATE)
+    calendar = read.get_calendar(cluster)
+    changes = {"cluster": (None, cluster.name), "runs": (calendar.hours, None)}
+    calendar.delete()
+    request_checks([cluster], now=now)
+    audit.record(actor, action="cluster.sleep_calendar_removed", target=cluster, changes=changes)
+
+
+@transaction.atomic
+def answer_budget(*, actor: Actor, cluster_ids: Collection[UUID], now: datetime) -> None:
+    """Answer a budget's question: suspend these clusters, or none, until somebody resumes them.
+
+    Raises:
+        Conflict: the question is closed, or one of the clusters cannot be suspended. Nothing is changed then.
+    """
+    clusters = [row for row in read.list_suspendable_clusters(actor) if row.pk in cluster_ids]
+    if len(clusters) != len(set(cluster_ids)):
+        raise Conflict("One of these clusters was suspended, protected or deleted in the meantime. Choose again.")
+    record_answer(actor=actor, suspended_names=[row.name for row in clusters], now=now)
+    for row in clusters:
+        suspend_cluster(actor=actor, cluster_id=row.pk, expected_generation=row.spec_generation)
+        # Later than the operation, which would otherwise count as overruling this sleep.
+        sleep = {"reason": SleepReason.BUDGET_CONFIRMED, "since": database_now(), "until": None}
+        SleepState.objects.update_or_create(organization_id=row.organization_id, cluster=row, defaults=sleep)
+
+
+def clean_hours(hours: WeeklyHours) -> WeeklyHours:
+    """Return a calendar's hours with the full name of their time zone. Raises `InvalidRequest`."""
+    if not hours.share_paused:
+        raise InvalidRequest("With these hours the cluster never sleeps. Leave out a day, or some hours.", field="ends")
+    return replace(hours, time_zone=clean_time_zone(hours.time_zone))
+
+
+def _check_confirmation(actor: Actor, cluster: Cluster, *, is_confirmed: bool) -> str:
+    """Return who has confirmed the calendar, or "" if the cluster needs no confirmation."""
+    if not needs_confirmation(cluster.stage, is_protected=cluster.is_protected):
+        return ""
+    problem = "This cluster is protected or not for development, and its clients cannot reach it while it sleeps."
+    if actor.kind is not PrincipalKind.PERSON:
+        raise ConfirmationNeeded(f"{problem} A person must set its calendar, in the console.")
+    if not is_confirmed:
+        raise ConfirmationNeeded(f"{problem} Confirm that it may sleep.", field="is_confirmed")
+    return actor.label
