@@ -1,6 +1,7 @@
 """Billing's tables. Amounts are integers in minor units."""
 
 from billing.models.accounts import BillingAccount
+from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.plans import Plan, Subscription
@@ -9,6 +10,8 @@ from billing.models.prices import Price, PriceBook
 __all__ = [
     "Adjustment",
     "BillingAccount",
+    "Budget",
+    "BudgetThreshold",
     "ClosedPeriod",
     "DraftProgress",
     "InstanceCount",
