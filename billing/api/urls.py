@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from billing.api import invoices
+
+urlpatterns: list[URLPattern] = [
+    path("invoices", invoices.InvoicesView.as_view()),
+    path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
+]

@@ -9,6 +9,8 @@ from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from billing.enums import ChargeKind, InvoiceKind, Meter, TaxCategory, choices_of
+from billing.pricing.periods import Period
+from billing.pricing.rating import Tier
 from tenants.models import OwnedByOrganization
 
 MAX_REASON_LENGTH = 150
@@ -54,6 +56,11 @@ class Invoice(OwnedByOrganization):
         return self.net + self.tax
 
     @property
+    def period(self) -> Period:
+        """The month that it is about."""
+        return Period(self.month)
+
+    @property
     def is_final(self) -> bool:
         """Whether it has been issued."""
         return bool(self.number)
@@ -96,6 +103,14 @@ class InvoiceLine(OwnedByOrganization):
 
     class Meta:
         ordering = ["position"]
+
+    def __str__(self) -> str:
+        return self.description
+
+    @property
+    def tier(self) -> Tier | None:
+        """The price rule of a line for usage."""
+        return Tier(self.above, self.price, self.per) if self.kind == ChargeKind.USAGE else None
 
 
 class DraftProgress(models.Model):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from django.db.models import QuerySet
+from django.db.models import QuerySet, Sum
 
 from billing.models import Invoice
 from common.errors import NotFound
@@ -32,6 +32,12 @@ def get_invoice(actor: Actor, invoice_id: UUID) -> Invoice:
     if invoice is None:
         raise NotFound("There is no such invoice in this organization.")
     return invoice
+
+
+def sum_credit_notes(invoice: Invoice) -> tuple[int, int]:
+    """Return how much of an invoice's net amount and of its tax has been credited."""
+    sums = invoice.credit_notes.aggregate(net=Sum("net", default=0), tax=Sum("tax", default=0))
+    return sums["net"], sums["tax"]
 
 
 def _select_own(actor: Actor) -> QuerySet[Invoice]:

@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
+from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period
 from billing.pricing.rating import Charge, rate
 from billing.pricing.usage import UsageWindow
 from billing.selectors.accounts import load_currencies
+from billing.selectors.adjustments import load_late_charges, load_open_adjustments
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
 
@@ -46,4 +48,13 @@ def compute_statements(
     statements = {key: MonthlyStatement(period, until, currency, []) for key, currency in currencies.items()}
     for (organization_id, terms), usage in zip(begun, measure_usage(windows), strict=True):
         statements[organization_id].charges.extend(rate(terms, usage, until=until))
+    _add_adjustments(statements, period, until)
     return statements
+
+
+def _add_adjustments(statements: dict[UUID, MonthlyStatement], period: Period, until: datetime) -> None:
+    currencies = {key: statement.currency for key, statement in statements.items()}
+    for key, charges in load_late_charges(currencies, period, until=until).items():
+        statements[key].charges.extend(charges)
+    for key, adjustments in load_open_adjustments(currencies, period).items():
+        statements[key].charges.extend(apply_adjustments(period, statements[key].net, adjustments))

@@ -85,6 +85,7 @@ def _build_line(draft: Invoice, position: int, charge: Charge, resources: Mappin
         size=charge.size,
         quantity=charge.quantity,
         amount=charge.amount,
+        adjustment_id=charge.adjustment_id,
         shares=[
             {"id": str(share.resource_id), "quantity": share.quantity, "amount": share.amount}
             | resources[share.resource_id]

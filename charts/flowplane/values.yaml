@@ -99,6 +99,9 @@ offering: ""
 options:
   # How long a cluster deletion can be undone.
   undoWindowSeconds: 86400
+  # How long an invoice stays a draft, and how long after that it is due.
+  billingReviewHours: 72
+  billingDueDays: 14
   # How long an access token is valid.
   tokenLifetimeSeconds: 43200
   # Whether users may enable two-factor authentication.

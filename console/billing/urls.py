@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from console.billing import invoices
+
+urlpatterns: list[URLPattern] = [
+    path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
+]

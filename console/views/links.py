@@ -10,6 +10,7 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest
 
+from billing.selectors.invoices import get_invoice
 from common.errors import NotFound, NotPermitted
 from provisioning import selectors
 from tenants import auth
@@ -21,6 +22,7 @@ _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
     "backup_id": selectors.backup,
     "operation_id": selectors.operation,
     "credential_id": tenancy.credential,
+    "invoice_id": get_invoice,
 }
 
 

@@ -11,6 +11,7 @@ from django.db import transaction
 from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
+from billing.services.numbers import hold_numbers
 from provisioning.enums import OperationKind, PauseReason, StepKind
 from provisioning.models import Cluster, Installation, Orphan, Region
 from provisioning.services.operations import open_operation, supersede_operations
@@ -121,7 +122,7 @@ def detect_stale(region: Region, record: Mapping[str, Any]) -> bool:
 
 @transaction.atomic
 def mark_stale(record: Mapping[str, Any] | None = None) -> None:
-    """Mark the database as stale and pause all clusters.
+    """Mark the database as stale, pause all clusters and hold the numbers of invoices.
 
     A cluster whose observed state matches its desired state is unpaused automatically. All other clusters, and all
     deletions, wait for an operator.
@@ -138,6 +139,7 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
         fencing_token=_FAST_FORWARDED_TOKEN,
         lease_expires_at=None,
     )
+    hold_numbers()
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
 

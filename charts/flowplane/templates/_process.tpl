@@ -48,6 +48,13 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_ALLOWED_HOSTS, value: {{ include "flowplane.hosts" .root | quote }}}
   - {name: FLOWPLANE_EMAIL_FROM, value: {{ $values.mail.from | quote }}}
   - {name: FLOWPLANE_UNDO_WINDOW_SECONDS, value: {{ int64 $values.options.undoWindowSeconds | quote }}}
+  {{- /* An upgrade with --reuse-values lacks these two, and zero is a valid value. */}}
+  {{- if hasKey $values.options "billingReviewHours" }}
+  - {name: FLOWPLANE_BILLING_REVIEW_HOURS, value: {{ int64 $values.options.billingReviewHours | quote }}}
+  {{- end }}
+  {{- if hasKey $values.options "billingDueDays" }}
+  - {name: FLOWPLANE_BILLING_DUE_DAYS, value: {{ int64 $values.options.billingDueDays | quote }}}
+  {{- end }}
   - {name: FLOWPLANE_TOKEN_LIFETIME_SECONDS, value: {{ int64 $values.options.tokenLifetimeSeconds | quote }}}
   - {name: FLOWPLANE_MFA, value: {{ ternary "on" "off" $values.options.mfa | quote }}}
   {{- if eq (toString ($values.signIn).operatorMfa) "false" }}

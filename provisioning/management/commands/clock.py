@@ -13,6 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
+from billing.services import invoice_mails, invoices
 from common import pulse
 from provisioning.periodic import (
     DuePoller,
@@ -22,10 +23,11 @@ from provisioning.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import alert_mails, schedules, store_cleanup
+from provisioning.services import alert_mails, schedules, stale_database, store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
+from tenants.db_time import database_now
 from tenants.services import retention
 
 logger = logging.getLogger(__name__)
@@ -39,6 +41,7 @@ STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
+INVOICES_EVERY_SECONDS = 60.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
@@ -68,6 +71,8 @@ class Command(BaseCommand):
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
+            (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),
+            (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
         ]
@@ -103,6 +108,15 @@ class BackgroundTask:
             _run_task(self._task)
         finally:
             connection.close()
+
+
+def are_invoices_due() -> bool:
+    """Return whether the invoice run has work. A stale database may lack usage, and must close no period."""
+    return invoices.has_due(now=database_now()) and not stale_database.is_stale()
+
+
+def _run_invoices() -> None:
+    invoices.run_invoices(now=database_now())
 
 
 def _run_task(task: Callable[[], object]) -> None:

@@ -1,0 +1,200 @@
+"""The operator site's pages for invoices and credit notes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+from uuid import UUID
+
+from django import forms
+from django.contrib import admin
+from django.db.models import QuerySet
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import get_object_or_404, redirect
+from django.urls import URLPattern, path, reverse
+from django.utils.html import format_html_join
+
+from billing.enums import Meter
+from billing.models import Invoice, InvoiceLine
+from billing.models.invoices import MAX_REASON_LENGTH
+from billing.pricing.descriptions import describe_quantity, describe_tier
+from billing.pricing.money import format_money, parse_money
+from billing.services import corrections
+from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
+from tenants.admin.display import link, list_of, page_of
+from tenants.db_time import database_now
+
+
+class ExtensionForm(forms.Form):
+    """Asks how much longer a review takes."""
+
+    days = forms.IntegerField(label="Further days", initial=7)
+
+
+class CreditNoteForm(forms.Form):
+    """Asks how much to credit, and why."""
+
+    amount = forms.CharField(required=False, help_text="Without tax. Leave it empty to credit all that is left.")
+    reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The credit note shows this text.")
+
+
+class StateFilter(admin.SimpleListFilter):
+    """Separates drafts from final invoices."""
+
+    title = parameter_name = "state"
+
+    def lookups(self, request: HttpRequest, model_admin: Any) -> list[tuple[str, str]]:
+        """Return the two states."""
+        return [("draft", "Draft"), ("final", "Final")]
+
+    def queryset(self, request: HttpRequest, queryset: QuerySet[Invoice]) -> QuerySet[Invoice]:
+        """Return the invoices in the chosen state."""
+        return {"draft": queryset.filter(number=""), "final": queryset.exclude(number="")}.get(
+            self.value() or "", queryset
+        )
+
+
+class LineInline(ReadOnlyInline):
+    """An invoice's lines."""
+
+    model = InvoiceLine
+    fields = readonly_fields = ("description", "usage", "price_rule", "price_book", "net_amount")
+
+    @admin.display
+    def usage(self, line: InvoiceLine) -> str:
+        """Return each resource's quantity."""
+        parts = (f"{share['name']}: {describe_quantity(Meter(line.meter), share['quantity'])}" for share in line.shares)
+        return "; ".join(parts)
+
+    @admin.display
+    def price_rule(self, line: InvoiceLine) -> str:
+        """Return the tier of a line for usage."""
+        return describe_tier(Meter(line.meter), line.tier, line.invoice.currency) if line.tier else ""
+
+    @admin.display(description="amount")
+    def net_amount(self, line: InvoiceLine) -> str:
+        """Return the amount without tax."""
+        return format_money(line.amount, line.invoice.currency)
+
+
+@admin.register(Invoice)
+class InvoiceAdmin(OperatorAdmin):
+    """Invoices, drafts and credit notes. Only their actions change them."""
+
+    list_display = ("__str__", "organization", "kind", "period", "issued_on", "amount")
+    list_filter = (StateFilter, "kind", "currency")
+    list_select_related = ("organization",)
+    search_fields = ("number", "organization__name")
+    ordering = ("-month", "-number", "id")
+    inlines = (LineInline,)
+
+    def get_fields(self, request: HttpRequest, obj: Invoice | None = None) -> tuple[str, ...]:
+        """Return the fields that mean something in the invoice's state."""
+        dates = ("issued_on", "due_on", "related") if obj and obj.is_final else ("review_until",)
+        return ("organization", "billed_to", "period", *dates, "amount", "of_which_tax", "next_steps")
+
+    def get_urls(self) -> list[URLPattern]:
+        """Add the actions' URLs ahead of Django's catch-all object URL."""
+        views = {"redraft": self.redraft, "extend": self.extend, "finalize": self.finalize, "credit": self.credit}
+        actions = [
+            path(f"<uuid:object_id>/{name}/", self.admin_site.admin_view(view), name=f"billing_invoice_{name}")
+            for name, view in views.items()
+        ]
+        return [*actions, *super().get_urls()]
+
+    @admin.display(description="total")
+    def amount(self, invoice: Invoice) -> str:
+        """Return the amount with tax."""
+        return format_money(invoice.total, invoice.currency)
+
+    @admin.display
+    def of_which_tax(self, invoice: Invoice) -> str:
+        """Return the tax with its rate."""
+        rate = f"{invoice.get_tax_category_display().lower()}, {invoice.tax_percent.normalize():f} %"
+        return f"{format_money(invoice.tax, invoice.currency)} ({rate})"
+
+    @admin.display
+    def billed_to(self, invoice: Invoice) -> str:
+        """Return the buyer as the invoice names them."""
+        parts = (invoice.buyer[name] for name in ("name", "street", "postcode", "city", "country", "vat_id"))
+        return ", ".join(filter(None, parts))
+
+    @admin.display
+    def related(self, invoice: Invoice) -> str:
+        """Link an invoice to its credit notes, and a credit note to its invoice."""
+        rows = [invoice.credits] if invoice.credits else invoice.credit_notes.order_by("number")
+        return format_html_join(", ", "{}", ((link(page_of(row), row),) for row in rows)) or "-"
+
+    @admin.display(description="actions")
+    def next_steps(self, invoice: Invoice) -> str:
+        """Link to what an operator can do now."""
+        if invoice.credits_id:
+            return "-"
+        in_review = {"redraft": "Compute again", "extend": "Extend the review", "finalize": "Finalize now"}
+        actions = {"credit": "Issue a credit note"} if invoice.is_final else in_review
+        urls = {text: reverse(f"admin:billing_invoice_{name}", args=[invoice.pk]) for name, text in actions.items()}
+        urls["Add an adjustment"] = reverse(
+            "admin:billing_adjustment_add", query={"organization": str(invoice.organization_id)}
+        )
+        return format_html_join(" · ", "{}", ((link(url, text),) for text, url in urls.items()))
+
+    def redraft(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Compute a draft again."""
+        response = self.confirm(
+            request,
+            get_object_or_404(Invoice, pk=object_id),
+            _bind(corrections.redraft_invoice, request, object_id),
+            title="Compute the draft again",
+            explanation=(
+                "The draft gets today’s billing details and adjustments, and its review ends as planned. It is removed "
+                "if nothing is due any longer."
+            ),
+            success="The draft was computed again.",
+        )
+        return response if Invoice.objects.filter(pk=object_id).exists() else redirect(list_of(Invoice))
+
+    def extend(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Give a draft more time."""
+        return self.confirm(
+            request,
+            get_object_or_404(Invoice, pk=object_id),
+            _bind(corrections.extend_review, request, object_id),
+            title="Extend the review",
+            explanation="This draft becomes final later. Other invoices do not wait for it.",
+            success="The review was extended.",
+            form_class=ExtensionForm,
+        )
+
+    def finalize(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """End a review early."""
+        return self.confirm(
+            request,
+            get_object_or_404(Invoice, pk=object_id),
+            _bind(corrections.finalize_early, request, object_id),
+            title="Finalize the invoice",
+            explanation="The invoice gets its number and is mailed. Afterwards only a credit note can correct it.",
+            success="The invoice is final.",
+        )
+
+    def credit(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Credit all or part of a final invoice."""
+        invoice = get_object_or_404(Invoice, pk=object_id)
+
+        def issue(amount: str, reason: str) -> None:
+            net = parse_money(amount, invoice.currency) if amount else None
+            _bind(corrections.issue_credit_note, request, object_id)(net=net, reason=reason)
+
+        return self.confirm(
+            request,
+            invoice,
+            issue,
+            title="Issue a credit note",
+            explanation="The credit note is final at once, and is mailed. It has the invoice’s parties and tax rate.",
+            success="The credit note was issued.",
+            form_class=CreditNoteForm,
+        )
+
+
+def _bind(service: Callable[..., object], request: HttpRequest, invoice_id: UUID) -> Callable[..., object]:
+    return partial(service, actor=operator_of(request), invoice_id=invoice_id, now=database_now())

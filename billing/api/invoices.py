@@ -1,0 +1,113 @@
+"""REST views for invoices and credit notes."""
+
+from __future__ import annotations
+
+from typing import Any
+from uuid import UUID
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from billing.selectors import invoices
+from tenants.api.base import actor_in, page_response, page_serializer
+from tenants.api.queries import PageQuery
+from tenants.api.strict import StrictView, accepts
+
+Shape = serializers.Serializer[Any]
+
+
+class InvoiceShape(Shape):
+    """An invoice or a credit note. Amounts are in the currency's minor unit, and positive in both."""
+
+    id = serializers.UUIDField()
+    kind = serializers.CharField(help_text="`invoice` or `credit_note`.")
+    month = serializers.CharField(source="period", help_text="Such as `2026-11`.")
+    is_final = serializers.BooleanField()
+    review_until = serializers.DateTimeField(help_text="When a draft becomes final.")
+    number = serializers.CharField(allow_blank=True, help_text="Empty in a draft.")
+    issued_on = serializers.DateField(allow_null=True)
+    due_on = serializers.DateField(allow_null=True)
+    credited_invoice_id = serializers.UUIDField(source="credits_id", allow_null=True)
+    currency = serializers.CharField()
+    net = serializers.IntegerField()
+    tax_category = serializers.CharField(help_text="The code of EN 16931, such as `S` or `AE`.")
+    tax_percent = serializers.DecimalField(max_digits=5, decimal_places=2)
+    tax = serializers.IntegerField()
+    total = serializers.IntegerField()
+
+
+class InvoicePartyShape(Shape):
+    """The seller or the buyer. What is unknown is empty."""
+
+    name = serializers.CharField()
+    street = serializers.CharField()
+    postcode = serializers.CharField()
+    city = serializers.CharField()
+    country = serializers.CharField()
+    vat_id = serializers.CharField()
+    email = serializers.CharField()
+    reference = serializers.CharField()
+
+
+class LineUsageShape(Shape):
+    """A cluster's part of a line."""
+
+    id = serializers.UUIDField()
+    name = serializers.CharField()
+    region = serializers.CharField()
+    quantity = serializers.IntegerField()
+    amount = serializers.IntegerField()
+
+
+class PriceRuleShape(Shape):
+    """`price` for each `per` hours, GiB-hours or instances beyond the first `above` of a month."""
+
+    above = serializers.IntegerField()
+    price = serializers.IntegerField()
+    per = serializers.IntegerField()
+
+
+class InvoiceLineShape(Shape):
+    """One charge. The parts in `usage` add up to its quantity and amount."""
+
+    kind = serializers.CharField(help_text="Such as `fee`, `usage`, `discount` or `adjustment`.")
+    description = serializers.CharField()
+    since = serializers.DateTimeField()
+    until = serializers.DateTimeField()
+    meter = serializers.CharField(allow_blank=True)
+    size = serializers.CharField(allow_blank=True)
+    quantity = serializers.IntegerField(help_text="Seconds, MiB-seconds or instances.")
+    amount = serializers.IntegerField()
+    price_book = serializers.CharField(allow_blank=True)
+    price_rule = PriceRuleShape(source="tier", allow_null=True)
+    usage = LineUsageShape(source="shares", many=True)
+
+
+class InvoiceDetailShape(InvoiceShape):
+    """An invoice or a credit note with its parties and lines."""
+
+    seller = InvoicePartyShape()
+    buyer = InvoicePartyShape()
+    lines = InvoiceLineShape(many=True)
+
+
+class InvoicesView(StrictView):
+    """The organization's invoices and credit notes."""
+
+    @extend_schema(operation_id="list_invoices", responses=page_serializer("Invoice", InvoiceShape))
+    @accepts(PageQuery)
+    def get(self, request: Request) -> Response:
+        """List invoices, drafts and credit notes, newest first."""
+        items = invoices.page_invoices(actor_in(request), self.page)
+        return page_response(items, lambda invoice: dict(InvoiceShape(invoice).data))
+
+
+class InvoiceView(StrictView):
+    """One invoice or credit note."""
+
+    @extend_schema(operation_id="get_invoice", responses=InvoiceDetailShape)
+    def get(self, request: Request, invoice_id: UUID) -> Response:
+        """Get it with its lines, each with its usage and its price rule."""
+        return Response(InvoiceDetailShape(invoices.get_invoice(actor_in(request), invoice_id)).data)

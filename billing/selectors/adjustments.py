@@ -1,0 +1,94 @@
+"""Finds what a month bills besides its own usage: late instances, and an operator's charges and credits."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
+from uuid import UUID
+
+from django.db.models import Exists, F, Q, Sum
+
+from billing.enums import ChargeKind, Meter
+from billing.models import Adjustment, DraftProgress, InvoiceLine, LateCount
+from billing.pricing.adjustments import OpenAdjustment, rate_late_usage
+from billing.pricing.periods import Period
+from billing.pricing.rating import Charge
+from billing.pricing.usage import Usage, UsageWindow
+from billing.selectors.terms import load_terms
+from billing.selectors.usage import measure_usage
+
+
+def load_open_adjustments(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[OpenAdjustment]]:
+    """Return the adjustments that the invoices of other months have not used up, oldest first. One query."""
+    # What an earlier month leaves over is unknown until it has been drafted.
+    is_rest_known = Exists(DraftProgress.objects.filter(month=period.previous.month, is_finished=True))
+    rows = Adjustment.objects.filter(
+        Q(month=period.month) | Q(is_rest_known, month__lt=period.month), organization_id__in=currencies
+    )
+    used = Sum("lines__amount", filter=~Q(lines__invoice__month=period.month), default=0)
+    adjustments = defaultdict(list)
+    for row in rows.annotate(rest=F("amount") - used).exclude(rest=0).order_by("created_at", "pk"):
+        if row.currency == currencies[row.organization_id]:
+            adjustments[row.organization_id].append(OpenAdjustment(row.pk, row.reason, int(row.rest)))
+    return adjustments
+
+
+def load_late_charges(currencies: Mapping[UUID, str], period: Period, *, until: datetime) -> dict[UUID, list[Charge]]:
+    """Return the charges for late instances that were read in this period. One query if there are none."""
+    counts: dict[Period, dict[UUID, list[LateCount]]] = defaultdict(lambda: defaultdict(list))
+    for row in LateCount.objects.filter(organization_id__in=currencies, read_at__lt=until):
+        counts[Period.at(row.hour)][row.organization_id].append(row)
+    charges = defaultdict(list)
+    for own_period, by_organization in sorted(counts.items()):
+        waiting = {key: rows for key, rows in by_organization.items() if any(_is_new(row, period) for row in rows)}
+        for organization_id, charge in _rate_counts(currencies, own_period, period, waiting):
+            charges[organization_id].append(charge)
+    return charges
+
+
+def _rate_counts(
+    currencies: Mapping[UUID, str], own_period: Period, period: Period, counts: Mapping[UUID, list[LateCount]]
+) -> Iterator[tuple[UUID, Charge]]:
+    if not counts:
+        return
+    all_terms = load_terms({key: currencies[key] for key in counts}, own_period)
+    priced = [(key, terms) for key in counts for terms in all_terms[key] if terms.prices]
+    windows = [UsageWindow(key, terms.since, terms.until) for key, terms in priced]
+    for (key, terms), billed in zip(priced, _load_billed_usage(windows, own_period), strict=True):
+        rows = [row for row in counts[key] if terms.since <= row.hour < terms.until]
+        if late := _to_usage(row for row in rows if _is_new(row, period)):
+            billed_late = _to_usage(row for row in rows if not _is_new(row, period))
+            yield key, rate_late_usage(terms, billed + billed_late, late)
+
+
+def _load_billed_usage(windows: Sequence[UsageWindow], period: Period) -> list[list[Usage]]:
+    """Return each window's usage as it was invoiced, or as it is stored if there was no invoice.
+
+    Lines come first, because daily sums cannot tell on which side of a change of terms an instance started.
+    """
+    lines = defaultdict(list)
+    keys = {window.organization_id for window in windows}
+    for line in InvoiceLine.objects.filter(organization_id__in=keys, invoice__month=period.month, kind=ChargeKind.USAGE):
+        lines[line.organization_id].append(line)
+    return [
+        _read_lines(lines[window.organization_id], window) if window.organization_id in lines else measured
+        for window, measured in zip(windows, measure_usage(windows), strict=True)
+    ]
+
+
+def _read_lines(lines: Iterable[InvoiceLine], window: UsageWindow) -> list[Usage]:
+    return [
+        Usage(UUID(share["id"]), Meter(line.meter), line.size, share["quantity"])
+        for line in lines
+        if window.since <= line.since < window.until
+        for share in line.shares
+    ]
+
+
+def _is_new(count: LateCount, period: Period) -> bool:
+    return count.read_at >= period.since
+
+
+def _to_usage(counts: Iterable[LateCount]) -> list[Usage]:
+    return [Usage(count.resource_id, Meter.INSTANCES, "", count.instances) for count in counts]

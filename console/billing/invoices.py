@@ -1,0 +1,20 @@
+"""The page of an invoice or a credit note."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
+from django.views.decorators.http import require_GET
+
+from billing.selectors.invoices import get_invoice
+from console.views.common import organization_page
+from tenants.actor import Actor
+
+
+@require_GET
+@organization_page
+def invoice_page(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpResponse:
+    """Show it with its lines, each of which opens to its usage and its price rule."""
+    return render(request, "console/billing/invoice.html", {"invoice": get_invoice(actor, invoice_id)})
