@@ -5,12 +5,14 @@ from __future__ import annotations
 # What operators can add, change and remove on the operator site, by its name in audit events.
 _OPERATOR_TARGETS = {
     "announcement": "an announcement",
+    "billingaccount": "the billing details",
     "channel": "a release channel",
     "organization": "the organization",
     "plan": "a plan",
     "plantype": "a size",
     "region": "a region",
     "release": "an engine release",
+    "seller": "the seller",
     "subscription": "the organization’s subscription",
     "user": "a user",
 }
@@ -33,6 +35,7 @@ SENTENCES: dict[str, str] = {
     "account.webauthn_removed": "Removed a security key or passkey",
     "backup.deletion_requested": "Asked to delete a backup",
     "backup.drill_requested": "Asked for a restore test",
+    "billing_details.changed": "Changed the billing details",
     "cluster.back_up_requested": "Asked to back up a cluster",
     "cluster.create_requested": "Asked to create a cluster",
     "cluster.delete_former_requested": "Asked to delete a former engine’s data",

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from billing.api import accounts
+
+urlpatterns: list[URLPattern] = [
+    path("account", accounts.AccountView.as_view()),
+]

@@ -1,6 +1,6 @@
 """Billing's tables. Amounts are integers in minor units."""
 
-from billing.models.accounts import BillingAccount
+from billing.models.accounts import BillingAccount, Seller
 from billing.models.invoices import Invoice, InvoiceLine
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.plans import Plan, Subscription
@@ -17,6 +17,7 @@ __all__ = [
     "Price",
     "PriceBook",
     "Resource",
+    "Seller",
     "Subscription",
     "UsageSpan",
 ]

@@ -1,26 +1,39 @@
-"""Who is billed."""
+"""Who is billed, and who bills."""
 
 from __future__ import annotations
 
 import uuid
+from decimal import Decimal
 
+from django.core.validators import MaxValueValidator, MinValueValidator
 from django.db import models
 
+from billing.pricing.periods import Period
 from tenants.models import OwnedByOrganization
 
 
-class BillingAccount(OwnedByOrganization):
-    """An organization's details for its invoices. Without this row it has its name, and the default currency."""
+class PartyDetails(models.Model):
+    """What an invoice says about either party."""
 
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    currency = models.CharField(max_length=3)
     legal_name = models.CharField(max_length=200, blank=True)
     street = models.CharField(max_length=200, blank=True)
     postcode = models.CharField(max_length=20, blank=True)
     city = models.CharField(max_length=100, blank=True)
     country = models.CharField(max_length=2, blank=True)
-    vat_id = models.CharField(max_length=20, blank=True, verbose_name="VAT ID")
-    email = models.EmailField(blank=True)
+    vat_id = models.CharField(max_length=30, blank=True, verbose_name="VAT ID")
+    email = models.EmailField(blank=True, verbose_name="e-mail address")
+
+    class Meta:
+        abstract = True
+
+
+class BillingAccount(OwnedByOrganization, PartyDetails):
+    """An organization's details for its invoices. Without this row it has its name, and the default currency."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    currency = models.CharField(max_length=3)
+    # The last month of each, such as {"2026-11": "EUR"}. `currency` applies after them.
+    former_currencies = models.JSONField(default=dict, editable=False)
     reference = models.CharField(max_length=100, blank=True, help_text="A cost centre or a purchase order.")
 
     class Meta:
@@ -28,3 +41,34 @@ class BillingAccount(OwnedByOrganization):
 
     def __str__(self) -> str:
         return str(self.organization)
+
+    def currency_in(self, period: Period) -> str:
+        """Return the currency of a month's charges."""
+        later = [month for month in self.former_currencies if month >= str(period)]
+        return str(self.former_currencies[min(later)]) if later else self.currency
+
+
+class Seller(PartyDetails):
+    """Who issues the invoices. Without this one row, invoices allocate costs inside a company and have no tax."""
+
+    id = models.PositiveSmallIntegerField(primary_key=True, default=1, editable=False)
+    tax_percent = models.DecimalField(
+        max_digits=5,
+        decimal_places=2,
+        null=True,
+        blank=True,
+        validators=[MinValueValidator(Decimal(0)), MaxValueValidator(Decimal(100))],
+        verbose_name="domestic tax rate",
+        help_text="In percent, for buyers in the seller’s country. If empty: the standard rate in the EU, else no tax.",
+    )
+    iban = models.CharField(max_length=42, blank=True, verbose_name="IBAN", help_text="For payment by bank transfer.")
+    legal_notice = models.CharField(
+        max_length=300, blank=True, help_text="Printed on every invoice, such as the trade register and the directors."
+    )
+
+    class Meta:
+        verbose_name_plural = "seller"
+        constraints = [models.CheckConstraint(condition=models.Q(id=1), name="billing_seller_once")]
+
+    def __str__(self) -> str:
+        return self.legal_name

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 
+import eu_vat_rates_data
+
 from billing.enums import TaxCategory
 from billing.pricing.money import round_amount
 
@@ -21,7 +23,12 @@ class Party:
     country: str = ""
     vat_id: str = ""
     email: str = ""
+    # Only a buyer has this.
     reference: str = ""
+    # Only a seller has these. The rate is text, because invoices store a party as JSON.
+    iban: str = ""
+    legal_notice: str = ""
+    tax_percent: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +42,32 @@ class TaxRule:
         """Return the tax on an invoice's sum, rounded once."""
         return round_amount(net * Fraction(self.percent) / 100)
 
+    def __str__(self) -> str:
+        if self.category is TaxCategory.STANDARD:
+            return f"VAT {self.percent.normalize():f} %"
+        return "Reverse charge" if self.category is TaxCategory.REVERSE_CHARGE else "Not subject to VAT"
+
+
+def is_in_eu(country: str) -> bool:
+    """Return whether the country is a member of the European Union."""
+    return bool(eu_vat_rates_data.is_eu_member(country))
+
 
 def choose_tax_rule(seller: Party, buyer: Party) -> TaxRule:
-    """Return how a sale between these two is taxed."""
-    return TaxRule()
+    """Return how an electronic service between these two is taxed. A buyer without a country counts as domestic."""
+    if not seller.vat_id:
+        return TaxRule()
+    if buyer.country in ("", seller.country):
+        return _charge(Decimal(seller.tax_percent) if seller.tax_percent else _find_rate(seller.country))
+    if not (is_in_eu(seller.country) and is_in_eu(buyer.country)):
+        return TaxRule()
+    return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else _charge(_find_rate(buyer.country))
+
+
+def _find_rate(country: str) -> Decimal:
+    # The data has floats, and only their text is exact.
+    return Decimal(str(eu_vat_rates_data.get_standard_rate(country) if is_in_eu(country) else 0))
+
+
+def _charge(percent: Decimal) -> TaxRule:
+    return TaxRule(TaxCategory.STANDARD, percent) if percent else TaxRule()

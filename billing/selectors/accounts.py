@@ -3,29 +3,74 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import dataclass
 from uuid import UUID
 
 from django.conf import settings
+from django.db.models.functions import Now
 
-from billing.models import BillingAccount
-from billing.pricing.tax import Party
+from billing.models import BillingAccount, Seller
+from billing.models.accounts import PartyDetails
+from billing.pricing.periods import Period
+from billing.pricing.tax import Party, TaxRule, choose_tax_rule
+from tenants.actor import Actor
+from tenants.db_time import database_now
 from tenants.models import Organization
+from tenants.roles import Permission
+
+_INTERNAL_SELLER = Party("Flowplane")
 
 
-def load_currencies(organization_ids: Collection[UUID]) -> dict[UUID, str]:
-    """Return each organization's currency. One query."""
-    accounts = BillingAccount.objects.filter(organization_id__in=organization_ids)
-    return dict.fromkeys(organization_ids, settings.BILLING_CURRENCY) | dict(
-        accounts.values_list("organization_id", "currency")
-    )
+@dataclass(frozen=True, slots=True)
+class AccountDetail:
+    """An organization's billing details, and what follows from them. The row may be unsaved."""
+
+    row: BillingAccount
+    currency: str
+    next_currency: str
+    tax: TaxRule
+
+
+def get_account(actor: Actor) -> AccountDetail:
+    """Return the billing details of the actor's organization. Raises `NotPermitted`."""
+    actor.require(Permission.BILLING_READ)
+    row = find_account(actor.organization)
+    period = Period.at(database_now())
+    tax = choose_tax_rule(load_seller(), _to_party(row))
+    return AccountDetail(row, row.currency_in(period), row.currency_in(period.next), tax)
+
+
+def find_account(organization_id: UUID) -> BillingAccount:
+    """Return an organization's row, or an unsaved one with the defaults."""
+    stored = BillingAccount.objects.for_organization(organization_id).first()
+    return stored or BillingAccount(organization_id=organization_id, currency=settings.BILLING_CURRENCY)
+
+
+def load_currencies(organization_ids: Collection[UUID], period: Period | None = None) -> dict[UUID, str]:
+    """Return each organization's currency in a period, by default the running one. One query."""
+    accounts = BillingAccount.objects.filter(organization_id__in=organization_ids).annotate(now=Now())
+    chosen = {row.organization_id: row.currency_in(period or Period.at(row.now)) for row in accounts}
+    return dict.fromkeys(organization_ids, settings.BILLING_CURRENCY) | chosen
 
 
 def load_seller() -> Party:
-    """Return who issues the invoices."""
-    return Party("Flowplane")
+    """Return who issues the invoices. One query."""
+    if (row := Seller.objects.first()) is None:
+        return _INTERNAL_SELLER
+    percent = "" if row.tax_percent is None else str(row.tax_percent)
+    return _to_party(row, iban=row.iban, legal_notice=row.legal_notice, tax_percent=percent)
 
 
 def load_buyers(organization_ids: Collection[UUID]) -> dict[UUID, Party]:
-    """Return how invoices name each organization."""
-    names = Organization.objects.filter(pk__in=organization_ids).values_list("pk", "name")
-    return {organization_id: Party(name) for organization_id, name in names}
+    """Return how invoices name each organization. Two queries."""
+    names = dict(Organization.objects.filter(pk__in=organization_ids).values_list("pk", "name"))
+    detailed = {
+        row.organization_id: _to_party(row, names[row.organization_id], reference=row.reference)
+        for row in BillingAccount.objects.filter(organization_id__in=organization_ids)
+    }
+    return {organization_id: Party(name) for organization_id, name in names.items()} | detailed
+
+
+def _to_party(row: PartyDetails, default_name: str = "", **more: str) -> Party:
+    name = row.legal_name or default_name
+    return Party(name, row.street, row.postcode, row.city, row.country, row.vat_id, row.email, **more)

@@ -35,7 +35,7 @@ def compute_statements(
 ) -> dict[UUID, MonthlyStatement]:
     """Return these organizations' statements as they stand now. The number of queries does not depend on theirs."""
     until = min(period.until, now.replace(microsecond=0))
-    currencies = load_currencies(organization_ids)
+    currencies = load_currencies(organization_ids, period)
     begun = [
         (organization_id, terms)
         for organization_id, all_terms in load_terms(currencies, period).items()

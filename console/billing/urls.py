@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from console.billing import details
+
+urlpatterns: list[URLPattern] = [
+    path("billing-details", details.billing_details, name="billing_details"),
+]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import Plan, Subscription
+from billing.models import BillingAccount, Plan, Seller, Subscription
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
@@ -42,6 +42,8 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     make_invitation(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    BillingAccount.objects.create(organization=alice.organization, currency="EUR")
+    Seller.objects.create(legal_name="Platform team", country="DE")
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
     make_orphan(alice)

@@ -1,0 +1,140 @@
+"""Operator site pages for the seller, and for organizations' billing details and currencies."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Any
+
+from django import forms
+from django.conf import settings
+from django.contrib import admin
+from django.db.models import Model
+from django.http import HttpRequest
+from iso4217 import Currency
+
+from billing.models import BillingAccount, Seller
+from billing.pricing.parties import clean_details, list_countries
+from billing.pricing.periods import Period
+from billing.services import accounts
+from common.errors import InvalidRequest
+from tenants.admin.base import ChangeForm, OperatorAdmin
+from tenants.db_time import database_now
+
+_PARTY = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email")
+
+
+def _list_country_choices() -> list[tuple[str, str]]:
+    return [("", "Not stated"), *list_countries().items()]
+
+
+def _list_currency_choices() -> list[tuple[str, str]]:
+    money = {(each.code, f"{each.code}, {each.currency_name}") for each in Currency if each.exponent is not None}
+    return sorted(money)
+
+
+class PartyForm(ChangeForm):
+    """Reads details by the same rules as the console."""
+
+    country = forms.ChoiceField(choices=_list_country_choices, required=False, show_hidden_initial=True)
+
+    def clean(self) -> None:
+        """Validate the details, and store them in their usual spelling."""
+        super().clean()
+        if self.errors:
+            return
+        try:
+            typed = {name: value for name, value in self.cleaned_data.items() if isinstance(value, str)}
+            self.cleaned_data |= clean_details(typed)
+            self.check()
+        except InvalidRequest as error:
+            self.refuse(error.details["field"], error.message)
+
+    def check(self) -> None:
+        """Raise `InvalidRequest` if the details, each of which is valid, do not fit this party."""
+
+
+class PercentField(forms.DecimalField):
+    """Reads `8,1 %` as well as `8.1`."""
+
+    widget = forms.TextInput
+
+    def to_python(self, value: Any) -> Decimal | None:
+        """Parse the rate."""
+        return super().to_python(value.replace(",", ".").strip(" %") if isinstance(value, str) else value)
+
+
+class SellerForm(PartyForm):
+    """Requires what EN 16931 requires of a seller."""
+
+    legal_name = forms.CharField(max_length=200, show_hidden_initial=True)
+    country = forms.ChoiceField(choices=_list_country_choices, show_hidden_initial=True)
+
+    class Meta:
+        field_classes = {"tax_percent": PercentField}
+
+    def check(self) -> None:
+        """Refuse a rate that would have no effect."""
+        if self.value_of("tax_percent") and not self.value_of("vat_id"):
+            raise InvalidRequest("A seller who charges tax must state a VAT ID or tax number.", field="vat_id")
+
+
+@admin.register(Seller)
+class SellerAdmin(OperatorAdmin):
+    """The one seller."""
+
+    list_display = ("legal_name", "country", "vat_id")
+    fields = (*_PARTY, "tax_percent", "iban", "legal_notice")
+    form = SellerForm
+    may_add = may_change = may_delete = True
+
+    def has_add_permission(self, request: HttpRequest) -> bool:
+        """Allow only the first row."""
+        return super().has_add_permission(request) and not Seller.objects.exists()
+
+
+class AccountForm(PartyForm):
+    """Billing details, and the currency."""
+
+    currency = forms.ChoiceField(
+        choices=_list_currency_choices,
+        initial=lambda: settings.BILLING_CURRENCY,
+        show_hidden_initial=True,
+        help_text="A change applies from next month, or at once if the organization has never had a cluster. "
+        "Invoices keep their currency.",
+    )
+
+    def check(self) -> None:
+        """Refuse a currency without prices."""
+        if "currency" in self.changed_data:
+            organization = self.value_of("organization")
+            accounts.check_currency(organization_id=organization.pk, currency=self.cleaned_data["currency"])
+
+
+@admin.register(BillingAccount)
+class BillingAccountAdmin(OperatorAdmin):
+    """An organization without a row here is billed under its name, in the default currency."""
+
+    list_display = ("organization", "legal_name", "country", "vat_id", "currency")
+    list_select_related = ("organization",)
+    search_fields = ("organization__name", "legal_name", "vat_id")
+    autocomplete_fields = ("organization",)
+    fields = ("organization", "currency", "currency_this_month", *_PARTY, "reference")
+    form = AccountForm
+    may_add = may_change = True
+
+    def get_readonly_fields(self, request: HttpRequest, obj: BillingAccount | None = None) -> tuple[str, ...]:
+        """Prevent moving details to another organization."""
+        return ("currency_this_month", "organization") if obj else ("currency_this_month",)
+
+    def currency_this_month(self, account: BillingAccount) -> str:
+        """Return the running month's currency."""
+        return account.currency_in(Period.at(database_now())) or settings.BILLING_CURRENCY
+
+    def save_model(self, request: HttpRequest, obj: Model, form: forms.ModelForm[Any], change: bool) -> None:
+        """Save the row. With a new currency, also record until when the former one applies."""
+        assert isinstance(obj, BillingAccount)
+        if "currency" in form.changed_data:
+            obj.former_currencies = accounts.end_currency(organization_id=obj.organization_id, now=database_now())
+            if change:
+                obj.save(update_fields=["former_currencies"])
+        super().save_model(request, obj, form, change)

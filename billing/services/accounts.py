@@ -1,0 +1,68 @@
+"""Changes to an organization's billing details and currency."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+from uuid import UUID
+
+from django.core.exceptions import ValidationError
+from django.db import transaction
+
+from billing.entitlements import plan_of
+from billing.models import BillingAccount, PriceBook, Resource
+from billing.pricing.parties import clean_details
+from billing.pricing.periods import Period
+from billing.selectors.accounts import find_account
+from common.errors import InvalidRequest
+from tenants import audit
+from tenants.actor import Actor
+from tenants.roles import Permission
+from tenants.services.organizations import lock_organization
+
+DETAILS = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email", "reference")
+
+
+@transaction.atomic
+def change_details(*, actor: Actor, details: Mapping[str, str]) -> BillingAccount:
+    """Change some of the `DETAILS`. Final invoices keep theirs. Raises `InvalidRequest`, `NotPermitted`."""
+    actor.require(Permission.BILLING_WRITE)
+    lock_organization(actor.organization)
+    account = find_account(actor.organization)
+    before = {field: getattr(account, field) for field in DETAILS}
+    after = clean_details({field: details.get(field, before[field]) for field in DETAILS})
+    if changes := {field: (before[field], after[field]) for field in DETAILS if after[field] != before[field]}:
+        for field in changes:
+            _set_field(account, field, after[field])
+        account.save(update_fields=None if account._state.adding else list(changes))
+        audit.record(actor, action="billing_details.changed", target=account, changes=changes)
+    return account
+
+
+def _set_field(account: BillingAccount, field: str, value: str) -> None:
+    setattr(account, field, value)
+    try:
+        account.clean_fields(exclude={other.name for other in account._meta.fields} - {field})
+    except ValidationError as error:
+        raise InvalidRequest(error.messages[0], field=field) from None
+
+
+def check_currency(*, organization_id: UUID, currency: str) -> None:
+    """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency."""
+    plan = plan_of(organization_id)
+    priced_in = set(PriceBook.objects.filter(plan=plan).values_list("currency", flat=True))
+    if priced_in and currency not in priced_in:
+        message = f"The plan {plan} has no prices in {currency}, so everything would be free. Add a price book first."
+        raise InvalidRequest(message, field="currency")
+
+
+def end_currency(*, organization_id: UUID, now: datetime) -> dict[str, str]:
+    """Return `former_currencies` for a change of currency, which must leave alone what was charged so far.
+
+    The running month keeps its currency too, unless the organization has never had a resource.
+    """
+    lock_organization(organization_id)
+    account, running = find_account(organization_id), Period.at(now)
+    last = running if Resource.objects.for_organization(organization_id).exists() else running.previous
+    earlier = {month: currency for month, currency in account.former_currencies.items() if month < str(last)}
+    return earlier | {str(last): account.currency_in(last)}

@@ -1,0 +1,48 @@
+"""The page for an organization's billing details."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.views.decorators.http import require_http_methods
+
+from billing.pricing.parties import list_countries
+from billing.selectors.accounts import get_account
+from billing.services.accounts import DETAILS, change_details
+from console.views.common import call_service, organization_page, status_of
+from tenants.actor import Actor
+
+
+def _text_field(label: str, autocomplete: str, help_text: str = "") -> forms.CharField:
+    widget = forms.TextInput(attrs={"autocomplete": autocomplete})
+    return forms.CharField(label=label, required=False, help_text=help_text, widget=widget)
+
+
+class DetailsForm(forms.Form):
+    """What invoices say about the organization."""
+
+    legal_name = _text_field("Legal name", "organization", "If empty, invoices use the organization’s name.")
+    street = _text_field("Street and number", "street-address")
+    postcode = _text_field("Postcode", "postal-code")
+    city = _text_field("City", "address-level2")
+    country = forms.ChoiceField(required=False, choices=lambda: [("", "Not stated"), *list_countries().items()])
+    vat_id = _text_field("VAT ID", "off", "In the EU, it decides whether you are invoiced as a business.")
+    email = _text_field("E-mail address", "email", "Who answers questions about invoices.")
+    reference = _text_field("Reference", "off", "A cost centre or a purchase order. Every invoice shows it.")
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def billing_details(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Show the billing details. On POST, change them."""
+    account = get_account(actor)
+    form = DetailsForm(request.POST or None, initial={field: getattr(account.row, field) for field in DETAILS})
+    if form.is_valid() and call_service(form, partial(change_details, actor=actor, details=form.cleaned_data)):
+        messages.success(request, "Saved. Invoices that are already final keep their details.")
+        return redirect("console:billing_details")
+    context = {"form": form, "account": account}
+    return render(request, "console/billing/details.html", context, status=status_of(form))
