@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import invoices
+from billing.api import accounts, invoices
 
 urlpatterns: list[URLPattern] = [
     path("invoices", invoices.InvoicesView.as_view()),
     path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
+    path("account", accounts.AccountView.as_view()),
 ]
