@@ -33,6 +33,23 @@ class InvoiceKind(StrEnum):
     CREDIT_NOTE = "credit_note"
 
 
+class PaymentMethod(StrEnum):
+    """How an amount of an invoice was settled."""
+
+    ALLOCATION = "allocation"
+    CARD = "card"
+    BANK_TRANSFER = "bank_transfer"
+    WRITE_OFF = "write_off"
+
+
+class PaymentOutcome(StrEnum):
+    """Only a payment that has succeeded counts. Only a charge to a card can be pending."""
+
+    PENDING = "pending"
+    SUCCEEDED = "succeeded"
+    FAILED = "failed"
+
+
 class TaxCategory(StrEnum):
     """How an invoice is taxed. The values are EN 16931's codes."""
 

@@ -307,6 +307,15 @@ UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 BILLING_CURRENCY = env.text("BILLING_CURRENCY", "EUR")
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
+# --- Payments: without Stripe, invoices are allocated to cost centres ------------------------------------------------
+_stripe = env.all_or_none("STRIPE_SECRET_KEY", "STRIPE_WEBHOOK_SECRET")
+STRIPE: dict[str, str] | None = _stripe and {
+    "secret_key": _stripe["STRIPE_SECRET_KEY"],
+    "webhook_secret": _stripe["STRIPE_WEBHOOK_SECRET"],
+    "api_url": "https://api.stripe.com",
+}
+ARREARS_GRACE_DAYS = env.number("ARREARS_GRACE_DAYS", 14)
+
 # --- Observability ---------------------------------------------------------------------------------------------------
 METRICS_TOKEN = env.text("METRICS_TOKEN", "")
 # The heartbeat file of the worker, clock and watch processes (common/pulse.py).

@@ -3,6 +3,7 @@
 from billing.models.accounts import BillingAccount
 from billing.models.invoices import Invoice, InvoiceLine
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
+from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import Plan, Subscription
 from billing.models.prices import Price, PriceBook
 
@@ -13,9 +14,13 @@ __all__ = [
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "Payer",
+    "Payment",
     "Plan",
     "Price",
     "PriceBook",
+    "ProviderEvent",
+    "Receivable",
     "Resource",
     "Subscription",
     "UsageSpan",

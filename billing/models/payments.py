@@ -1,0 +1,91 @@
+"""What was paid. An invoice's balance is its total, minus its credit notes, minus its successful payments."""
+
+from __future__ import annotations
+
+import uuid
+
+from django.db import models
+from django.db.models import Q
+from django.db.models.functions import Now
+
+from billing.enums import PaymentMethod, PaymentOutcome, choices_of
+from billing.models.invoices import Invoice
+from billing.pricing.money import format_money
+from tenants.models import OwnedByOrganization
+
+
+class Payment(OwnedByOrganization):
+    """An amount that settles an invoice, in its currency. A negative amount is a refund or a reversal."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    invoice = models.ForeignKey(Invoice, on_delete=models.PROTECT, related_name="payments")
+    method = models.CharField(max_length=16, choices=choices_of(PaymentMethod))
+    outcome = models.CharField(
+        max_length=12, choices=choices_of(PaymentOutcome), default=PaymentOutcome.SUCCEEDED.value
+    )
+    amount = models.BigIntegerField()
+    # The cost centre, the card, the bank's reference, or the reason for a write-off.
+    reference = models.CharField(max_length=100, blank=True)
+    provider_id = models.CharField(max_length=255, blank=True, verbose_name="ID at Stripe")
+    failure_code = models.CharField(max_length=64, blank=True)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(fields=["provider_id"], condition=~Q(provider_id=""), name="billing_payment_once")
+        ]
+
+    def __str__(self) -> str:
+        return f"{format_money(self.amount, self.invoice.currency)} for {self.invoice}"
+
+
+class Receivable(OwnedByOrganization):
+    """A final invoice or credit note that the clock process has taken in, with the deadlines of an invoice."""
+
+    invoice = models.OneToOneField(Invoice, primary_key=True, on_delete=models.PROTECT, related_name="receivable")
+    # When to check whether the invoice is overdue. It is null afterwards.
+    check_at = models.DateTimeField(null=True, blank=True)
+    warned_at = models.DateTimeField(null=True, blank=True)
+    # From then on, the organization gets no new clusters while this invoice is unpaid.
+    restricted_from = models.DateTimeField(null=True, blank=True, verbose_name="no new clusters from")
+
+    class Meta:
+        indexes = [
+            models.Index(fields=["check_at"], condition=Q(check_at__isnull=False), name="billing_receivable_check"),
+            models.Index(
+                fields=["organization"], condition=Q(warned_at__isnull=False), name="billing_receivable_warned"
+            ),
+        ]
+
+    def __str__(self) -> str:
+        return str(self.invoice)
+
+
+class Payer(OwnedByOrganization):
+    """An organization as a customer of the payment provider, which keeps the card."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    customer_id = models.CharField(max_length=255, unique=True, verbose_name="ID at Stripe")
+    card_id = models.CharField(max_length=255, blank=True)
+    card_label = models.CharField(max_length=100, blank=True, verbose_name="card")
+    # When a member last asked to pay, or the card changed. Each open invoice gets one attempt after that.
+    requested_at = models.DateTimeField(null=True, blank=True)
+    # When the clock process next compares this organization with the provider.
+    due_at = models.DateTimeField(db_default=Now(), db_index=True, verbose_name="next check")
+    last_error = models.CharField(max_length=200, blank=True)
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["organization"], name="billing_payer_once")]
+
+    def __str__(self) -> str:
+        return str(self.organization)
+
+
+class ProviderEvent(models.Model):
+    """The id of an event that the provider has delivered, so that a repeat has no effect."""
+
+    id = models.CharField(primary_key=True, max_length=255)
+    received_at = models.DateTimeField(db_default=Now(), db_index=True)
+
+    def __str__(self) -> str:
+        return self.id
