@@ -3,6 +3,7 @@
 from billing.models.accounts import BillingAccount, Seller
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
+from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import Plan, Subscription
 from billing.models.prices import Price, PriceBook
 
@@ -16,9 +17,13 @@ __all__ = [
     "InvoiceLine",
     "LateCount",
     "NumberSeries",
+    "Payer",
+    "Payment",
     "Plan",
     "Price",
     "PriceBook",
+    "ProviderEvent",
+    "Receivable",
     "Resource",
     "Seller",
     "Subscription",
