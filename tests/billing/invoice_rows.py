@@ -43,3 +43,8 @@ def make_invoice(organization, period=NOVEMBER):
     with lock_invoices():
         finalize_drafts(actor=SYSTEM, drafts=[invoice], now=invoice.review_until)
     return invoice
+
+
+def adjust(organization, amount, reason="Outage on 3 November", now=FINAL_AT):
+    """Add an operator's charge, or with a negative amount a credit."""
+    return add_adjustment(actor=SYSTEM, organization_id=organization.pk, amount=amount, reason=reason, now=now)
