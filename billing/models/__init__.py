@@ -3,19 +3,23 @@
 from billing.models.accounts import BillingAccount
 from billing.models.invoices import Invoice, InvoiceLine
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
-from billing.models.plans import Plan, Subscription
-from billing.models.prices import Price, PriceBook
+from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
+from billing.models.prices import Coupon, Price, PriceBook, Redemption
 
 __all__ = [
     "BillingAccount",
     "ClosedPeriod",
+    "Coupon",
     "InstanceCount",
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "LimitException",
+    "PastSubscription",
     "Plan",
     "Price",
     "PriceBook",
+    "Redemption",
     "Resource",
     "Subscription",
     "UsageSpan",

@@ -1,4 +1,4 @@
-"""Plans and subscriptions."""
+"""Plans, subscriptions and their history, and exceptions to limits."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from django.db.models.functions import Now
 
 from tenants.models import OwnedByOrganization
 
+_TOTAL = "The sum over all nodes of an organization’s clusters, also suspended ones. Empty: no limit."
+
 
 class Plan(models.Model):
     """The limits for organizations on this plan. Organizations without a subscription use the `free` plan."""
@@ -18,6 +20,8 @@ class Plan(models.Model):
     max_clusters = models.PositiveIntegerField()
     max_members = models.PositiveIntegerField()
     max_credentials_per_cluster = models.PositiveIntegerField()
+    max_memory_mib = models.PositiveIntegerField("max memory in MiB", null=True, blank=True, help_text=_TOTAL)
+    max_disk_mib = models.PositiveIntegerField("max disk in MiB", null=True, blank=True, help_text=_TOTAL)
 
     def __str__(self) -> str:
         return self.name
@@ -28,6 +32,7 @@ class Subscription(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     plan = models.ForeignKey(Plan, on_delete=models.PROTECT, related_name="subscriptions")
+    trial_until = models.DateTimeField(null=True, blank=True, help_text="Everything is free from now until this time.")
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     class Meta:
@@ -35,3 +40,33 @@ class Subscription(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"{self.organization} on {self.plan}"
+
+
+class PastSubscription(OwnedByOrganization):
+    """What applied to an organization up to a change of its subscription. Only a trigger writes these rows.
+
+    A row records the state that ended, so a subscription that has never changed needs none. Without `plan`, the
+    organization had no subscription.
+    """
+
+    # No constraint: a plan without prices may be deleted after its last subscriber has left.
+    plan = models.ForeignKey(Plan, null=True, on_delete=models.DO_NOTHING, db_constraint=False, related_name="+")
+    trial_until = models.DateTimeField(null=True)
+    until = models.DateTimeField()
+
+
+class LimitException(OwnedByOrganization):
+    """One organization's own limits, on whichever plan it is. An empty field leaves the plan's limit in force."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    max_clusters = models.PositiveIntegerField(null=True, blank=True)
+    max_members = models.PositiveIntegerField(null=True, blank=True)
+    max_credentials_per_cluster = models.PositiveIntegerField(null=True, blank=True)
+    max_memory_mib = models.PositiveIntegerField("max memory in MiB", null=True, blank=True)
+    max_disk_mib = models.PositiveIntegerField("max disk in MiB", null=True, blank=True)
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["organization"], name="limit_exception_once")]
+
+    def __str__(self) -> str:
+        return f"Limits of {self.organization}"

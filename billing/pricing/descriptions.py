@@ -19,10 +19,19 @@ METER_TITLES = {
 
 def describe_charge(charge: Charge) -> str:
     """Return a charge's title, such as `Running time, small`."""
-    if charge.meter is None:
-        assert charge.kind is ChargeKind.FEE
-        return f"Plan {charge.terms.plan_name}"
-    return ", ".join(filter(None, (METER_TITLES[charge.meter], charge.size)))
+    if charge.meter is not None:
+        return ", ".join(filter(None, (METER_TITLES[charge.meter], charge.size)))
+    terms = charge.terms
+    match charge.kind:
+        case ChargeKind.FEE:
+            return f"Plan {terms.plan_name}"
+        case ChargeKind.DISCOUNT if terms.prices:
+            return f"Discount of {terms.prices.discount_percent} %"
+        case ChargeKind.COMMITMENT:
+            return "Rest of the monthly minimum"
+        case ChargeKind.COUPON if terms.coupon:
+            return f"Coupon {terms.coupon.code}"
+    return charge.kind.capitalize()
 
 
 def to_units(meter: Meter, quantity: int) -> Decimal:

@@ -35,6 +35,8 @@ class PriceList:
     title: str
     tiers: dict[tuple[Meter, str], tuple[Tier, ...]]
     monthly_fee: int = 0
+    commitment: int = 0
+    discount_percent: int = 0
 
     def find_tiers(self, meter: Meter, size: str) -> tuple[Tier, ...]:
         """Return the tiers that apply. What has no price is free."""
@@ -42,13 +44,28 @@ class PriceList:
 
 
 @dataclass(frozen=True, slots=True)
+class RedeemedCoupon:
+    """A coupon that applies until a time. It takes off either a percentage, or an amount a month."""
+
+    code: str
+    until: datetime
+    percent_off: int = 0
+    amount_off: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class Terms:
-    """What applies to an organization between two whole seconds of one period. Without `prices`, all is free."""
+    """What applies to an organization between two whole seconds of one period.
+
+    Without `prices`, all is free. Only the terms of a trial have a `trial_until`.
+    """
 
     since: datetime
     until: datetime
     plan_name: str
     prices: PriceList | None
+    trial_until: datetime | None = None
+    coupon: RedeemedCoupon | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +79,10 @@ class ResourceShare:
 
 @dataclass(frozen=True, slots=True)
 class Charge:
-    """One line, rounded once. A usage charge covers one tier, and its shares add up to its quantity and amount."""
+    """One line, rounded once. A usage charge covers one tier, and its shares add up to its quantity and amount.
+
+    Other charges concern the whole organization, and have no shares. Discounts, trials and coupons are negative.
+    """
 
     kind: ChargeKind
     terms: Terms
@@ -78,6 +98,7 @@ def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charg
     """Return the charges for the usage under these terms, as they stand at `until`.
 
     Terms that cover part of a month get that part of each tier's range. A monthly amount accrues by the second.
+    The sum is never negative.
     """
     period = Period.at(terms.since)
     elapsed = period.share_of(terms.since, min(terms.until, until))
@@ -89,7 +110,28 @@ def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charg
         groups[used.meter, used.size][used.resource_id] += used.quantity
     for meter, size in sorted(groups, key=lambda key: (list(Meter).index(key[0]), key[1])):
         charges.extend(_rate_meter(terms, meter, size, groups[meter, size]))
-    return charges
+    gross = sum(charge.amount for charge in charges)
+    return charges + [Charge(kind, terms, amount) for kind, amount in _rate_total(terms, gross, elapsed) if amount]
+
+
+def _rate_total(terms: Terms, total: int, elapsed: Fraction) -> Iterator[tuple[ChargeKind, int]]:
+    """Yield the charges that depend on the total. Each applies to what the one before it leaves."""
+    if terms.prices is None:
+        return
+    discount = _percent_of(total, terms.prices.discount_percent)
+    yield ChargeKind.DISCOUNT, -discount
+    shortfall = max(0, round_amount(terms.prices.commitment * elapsed) - (total - discount))
+    yield ChargeKind.COMMITMENT, shortfall
+    due = total - discount + shortfall
+    if terms.trial_until:
+        yield ChargeKind.TRIAL, -due
+    elif coupon := terms.coupon:
+        value = _percent_of(due, coupon.percent_off) + round_amount(coupon.amount_off * elapsed)
+        yield ChargeKind.COUPON, -min(due, value)
+
+
+def _percent_of(amount: int, percent: int) -> int:
+    return round_amount(Fraction(amount * percent, 100))
 
 
 def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID]) -> Iterator[Charge]:

@@ -3,28 +3,91 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from datetime import datetime
 from uuid import UUID
 
-from billing.entitlements import plan_of
+from django.db.models import Prefetch, Q
+
 from billing.enums import Meter
-from billing.models import PriceBook
+from billing.models import PastSubscription, Plan, Price, PriceBook, Redemption, Subscription
+from billing.plans import FREE
 from billing.pricing.periods import Period
-from billing.pricing.rating import PriceList, Terms, Tier
+from billing.pricing.rating import PriceList, RedeemedCoupon, Terms, Tier
+from billing.pricing.timeline import NEVER, BookSpan, PlanSpan, Timeline
+from tenants.models import Organization
 
 
 def load_terms(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[Terms]]:
-    """Return the terms of these organizations in their currencies. Each one's terms cover the period, in order."""
-    terms = {}
-    for organization_id, currency in currencies.items():
-        plan = plan_of(organization_id)
-        book = PriceBook.objects.filter(plan=plan, currency=currency).order_by("version").last()
-        terms[organization_id] = [Terms(period.since, period.until, plan.name, _read_book(book) if book else None)]
-    return terms
+    """Return the terms of these organizations in their currencies. Each one's terms cover the period, in order.
+
+    At most seven queries, for any number of organizations.
+    """
+    created = dict(Organization.objects.filter(pk__in=currencies).values_list("pk", "created_at"))
+    plans = _load_plans(currencies, period)
+    books = _load_books(currencies, period)
+    coupons = _load_coupons(currencies, period)
+    return {
+        key: Timeline(
+            _to_second(created.get(key, NEVER)), plans[key], books[key, currency], books[None, currency], coupons[key]
+        ).cut(period)
+        for key, currency in currencies.items()
+    }
+
+
+def _load_plans(organization_ids: Collection[UUID], period: Period) -> dict[UUID, list[PlanSpan]]:
+    names = dict(Plan.objects.values_list("slug", "name"))
+
+    def span_of(slug: str | None = None, trial_until: datetime | None = None, until: datetime = NEVER) -> PlanSpan:
+        slug = slug or FREE.slug
+        return PlanSpan(slug, names.get(slug, slug), _to_second(trial_until) if trial_until else None, until)
+
+    # The present is read first. A change between the two queries then only repeats the state that it ended.
+    subscriptions = Subscription.objects.filter(organization_id__in=organization_ids)
+    present = {row.organization_id: span_of(row.plan_id, row.trial_until) for row in subscriptions}
+    past = defaultdict(list)
+    ended = PastSubscription.objects.filter(organization_id__in=organization_ids, until__gt=period.since)
+    for row in ended.order_by("until", "pk"):
+        past[row.organization_id].append(span_of(row.plan_id, row.trial_until, row.until))
+    return {key: [*past[key], present.get(key) or span_of()] for key in organization_ids}
+
+
+def _load_books(
+    currencies: Mapping[UUID, str], period: Period
+) -> dict[tuple[UUID | None, str], dict[str, list[BookSpan]]]:
+    """Return the published books by organization and currency, and then by plan."""
+    rows = PriceBook.objects.filter(
+        Q(organization=None) | Q(organization_id__in=currencies),
+        currency__in=set(currencies.values()),
+        published_at__isnull=False,
+        valid_from__lt=period.until,
+    )
+    rows = rows.select_related("plan", "organization").order_by("-version")
+    books: dict[tuple[UUID | None, str], dict[str, list[BookSpan]]] = defaultdict(dict)
+    for row in rows.prefetch_related(Prefetch("prices", Price.objects.order_by("above"))):
+        span = BookSpan(_read_book(row), _to_second(row.valid_from or NEVER), _to_second(row.valid_until or NEVER))
+        books[row.organization_id, row.currency].setdefault(row.plan_id, []).append(span)
+    return books
 
 
 def _read_book(book: PriceBook) -> PriceList:
     tiers: dict[tuple[Meter, str], tuple[Tier, ...]] = defaultdict(tuple)
-    for price in book.prices.order_by("above"):
+    for price in book.prices.all():
         tiers[Meter(price.meter), price.size] += (Tier(price.above, price.price, price.per),)
-    return PriceList(book.pk, str(book), dict(tiers), book.monthly_fee)
+    return PriceList(book.pk, str(book), dict(tiers), book.monthly_fee, book.commitment, book.discount_percent)
+
+
+def _load_coupons(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[tuple[datetime, RedeemedCoupon]]]:
+    rows = Redemption.objects.filter(organization_id__in=currencies, since__lt=period.until, until__gt=period.since)
+    coupons = defaultdict(list)
+    for row in rows.select_related("coupon"):
+        coupon = row.coupon
+        # An amount means nothing in another currency.
+        if not coupon.amount_off or coupon.currency == currencies[row.organization_id]:
+            redeemed = RedeemedCoupon(coupon.code, row.until, coupon.percent_off, coupon.amount_off)
+            coupons[row.organization_id].append((row.since, redeemed))
+    return coupons
+
+
+def _to_second(moment: datetime) -> datetime:
+    return moment.replace(microsecond=0)

@@ -6,7 +6,9 @@ from uuid import uuid4
 from billing.enums import Meter
 from billing.models import InstanceCount, Price, PriceBook, Resource, UsageSpan
 from billing.pricing.periods import Period
+from tenants.models import Organization
 
+LONG_AGO = datetime(2020, 1, 1, tzinfo=UTC)
 NOVEMBER = Period(date(2026, 11, 1))
 # Meter, size, above, price, per.
 PRICES = (
@@ -34,9 +36,16 @@ def make_count(resource, hour, instances):
 
 
 def make_price_book(plan="free", prices=PRICES, **overrides):
-    """Create a price book that has applied for years."""
-    fields = {"currency": "EUR", "version": 1, "valid_from": datetime(2020, 1, 1, tzinfo=UTC), **overrides}
+    """Create a published price book. Without a `valid_from`, it has applied for years."""
+    fields = {"currency": "EUR", "version": 1, "valid_from": LONG_AGO, **overrides}
     book = PriceBook.objects.create(plan_id=plan, **fields)
     for meter, size, above, price, per in prices:
         Price.objects.create(book=book, meter=meter, size=size, above=above, price=price, per=per)
+    book.published_at = book.valid_from
+    book.save()
     return book
+
+
+def backdate(organization, created_at=LONG_AGO):
+    """Let an organization have existed earlier. It pays no fee or minimum for the time before."""
+    Organization.objects.filter(pk=organization.pk).update(created_at=created_at)

@@ -1,0 +1,82 @@
+"""Cuts a period into terms, at each change of plan, price book, trial or coupon."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from itertools import pairwise
+
+from billing.pricing.periods import Period
+from billing.pricing.rating import PriceList, RedeemedCoupon, Terms
+
+NEVER = datetime.max.replace(microsecond=0, tzinfo=UTC)
+
+
+@dataclass(frozen=True, slots=True)
+class PlanSpan:
+    """An organization's plan and trial, from the end of the span before."""
+
+    slug: str
+    name: str
+    trial_until: datetime | None
+    until: datetime
+
+
+@dataclass(frozen=True, slots=True)
+class BookSpan:
+    """A published price book, and when it is valid unless a later version replaces it."""
+
+    prices: PriceList
+    since: datetime
+    until: datetime
+
+
+# By plan, the highest version first.
+Books = Mapping[str, Sequence[BookSpan]]
+
+
+@dataclass(frozen=True, slots=True)
+class Timeline:
+    """All that decides one organization's terms, in whole seconds. The last of `plans` never ends."""
+
+    created_at: datetime
+    plans: Sequence[PlanSpan]
+    own_books: Books
+    plan_books: Books
+    coupons: Sequence[tuple[datetime, RedeemedCoupon]]
+
+    def cut(self, period: Period) -> list[Terms]:
+        """Return the terms that cover the period, in order. Neighbours always differ."""
+        inside = {moment for moment in self._list_changes() if period.since < moment < period.until}
+        parts: list[Terms] = []
+        for since, until in pairwise([period.since, *sorted(inside), period.until]):
+            terms = self._find_terms(since, until)
+            if parts and replace(parts[-1], since=since, until=until) == terms:
+                terms = replace(parts.pop(), until=until)
+            parts.append(terms)
+        return parts
+
+    def _list_changes(self) -> Iterator[datetime]:
+        yield self.created_at
+        for plan in self.plans:
+            yield from (plan.until, plan.trial_until or NEVER)
+            for book in (*self.own_books.get(plan.slug, ()), *self.plan_books.get(plan.slug, ())):
+                yield from (book.since, book.until)
+        for since, coupon in self.coupons:
+            yield from (since, coupon.until)
+
+    def _find_terms(self, since: datetime, until: datetime) -> Terms:
+        plan = next(plan for plan in self.plans if since < plan.until)
+        prices = _find_prices(self.own_books, plan, since) or _find_prices(self.plan_books, plan, since)
+        if prices and since < self.created_at:
+            prices = replace(prices, monthly_fee=0, commitment=0)
+        trial_until = plan.trial_until if plan.trial_until and since < plan.trial_until else None
+        coupon = next((coupon for start, coupon in self.coupons if start <= since < coupon.until), None)
+        return Terms(since, until, plan.name, prices, trial_until, coupon)
+
+
+def _find_prices(books: Books, plan: PlanSpan, moment: datetime) -> PriceList | None:
+    """Return the prices of the highest version that has begun. When that one ends, no earlier one returns."""
+    book = next((book for book in books.get(plan.slug, ()) if book.since <= moment), None)
+    return book.prices if book and moment < book.until else None
