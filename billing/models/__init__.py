@@ -4,19 +4,22 @@ from billing.models.accounts import BillingAccount, Seller
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
-from billing.models.plans import Plan, Subscription
-from billing.models.prices import Price, PriceBook
+from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
+from billing.models.prices import Coupon, Price, PriceBook, Redemption
 
 __all__ = [
     "Adjustment",
     "BillingAccount",
     "ClosedPeriod",
+    "Coupon",
     "DraftProgress",
     "InstanceCount",
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "LimitException",
     "NumberSeries",
+    "PastSubscription",
     "Payer",
     "Payment",
     "Plan",
@@ -24,6 +27,7 @@ __all__ = [
     "PriceBook",
     "ProviderEvent",
     "Receivable",
+    "Redemption",
     "Resource",
     "Seller",
     "Subscription",
