@@ -1,6 +1,7 @@
 """Billing's tables. Amounts are integers in minor units."""
 
 from billing.models.accounts import BillingAccount, Seller
+from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
 from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
@@ -10,6 +11,8 @@ from billing.models.prices import Coupon, Price, PriceBook, Redemption
 __all__ = [
     "Adjustment",
     "BillingAccount",
+    "Budget",
+    "BudgetThreshold",
     "ClosedPeriod",
     "Coupon",
     "DraftProgress",
