@@ -6,6 +6,7 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
-        from billing.services import invoice_mails  # noqa: PLC0415 - it imports models
+        from billing.services import budget_evaluation, invoice_mails  # noqa: PLC0415 - it imports models
 
+        budget_evaluation.register_topics()
         invoice_mails.register_topics()

@@ -18,7 +18,9 @@ _DAY = timedelta(days=1)
 # Longer than any pause, also if daylight saving swallows one week's only hour.
 _MARGIN = timedelta(days=15)
 _NOON, _MIDNIGHT = 12, 24
-_TIME_OF_DAY = re.compile(r"(?P<hour>\d\d?)(?:[:.h]?(?P<minute>[0-5]\d)(?::00)?)?(?:h|(?P<half>[ap])\.?m\.?)?", re.ASCII)
+_TIME_OF_DAY = re.compile(
+    r"(?P<hour>\d\d?)(?:[:.h]?(?P<minute>[0-5]\d)(?::00)?)?(?:h|(?P<half>[ap])\.?m\.?)?", re.ASCII
+)
 
 Interval = tuple[datetime, datetime]
 
@@ -65,6 +67,25 @@ class WeeklyHours:
                     yield start, end
 
 
+def parse_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
+    """Return the hours that somebody has typed. Raises `InvalidRequest`, also if they have no pause."""
+    times = parse_time_of_day(starts, field="starts"), parse_time_of_day(ends, field="ends")
+    hours = WeeklyHours(_parse_weekdays(weekdays), *times, clean_time_zone(time_zone))
+    if not hours.share_paused:
+        raise InvalidRequest("These hours leave no time to sleep. Leave out a day, or some hours.", field="ends")
+    return hours
+
+
+def format_hours(hours: WeeklyHours) -> dict[str, object]:
+    """Return the arguments from which `parse_hours` makes these hours."""
+    return {
+        "weekdays": [WEEKDAYS[day] for day in sorted(hours.weekdays)],
+        "starts": f"{hours.starts:%H:%M}",
+        "ends": f"{hours.ends:%H:%M}",
+        "time_zone": hours.time_zone,
+    }
+
+
 def parse_time_of_day(text: str, *, field: str) -> time:
     """Return a time such as `19:30`, `7`, `07.00`, `7pm` or `24:00`. Raises `InvalidRequest`."""
     found = _TIME_OF_DAY.fullmatch("".join(text.lower().split()))
@@ -77,7 +98,7 @@ def parse_time_of_day(text: str, *, field: str) -> time:
     raise InvalidRequest("Give a time of day, such as 07:30 or 19:00.", field=field)
 
 
-def parse_weekdays(names: Iterable[str]) -> frozenset[int]:
+def _parse_weekdays(names: Iterable[str]) -> frozenset[int]:
     """Return the numbers of weekdays such as `Monday` or `mon`. Raises `InvalidRequest`."""
     numbers = {name: number for number, day in enumerate(WEEKDAYS) for name in (day, day[:3])}
     typed = {name.strip().lower() for name in names}

@@ -69,7 +69,9 @@ def _load_billed_usage(windows: Sequence[UsageWindow], period: Period) -> list[l
     """
     lines = defaultdict(list)
     keys = {window.organization_id for window in windows}
-    for line in InvoiceLine.objects.filter(organization_id__in=keys, invoice__month=period.month, kind=ChargeKind.USAGE):
+    for line in InvoiceLine.objects.filter(
+        organization_id__in=keys, invoice__month=period.month, kind=ChargeKind.USAGE
+    ):
         lines[line.organization_id].append(line)
     return [
         _read_lines(lines[window.organization_id], window) if window.organization_id in lines else measured

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
@@ -10,10 +11,52 @@ from django.db.models import F, Q, QuerySet
 from billing.enums import BudgetAction
 from billing.models import Budget, BudgetThreshold
 from billing.pricing.periods import Period
-from billing.pricing.thresholds import SleepOrder, list_orders
+from billing.pricing.thresholds import BudgetRules, SleepOrder, Threshold, list_orders
+from billing.selectors.accounts import load_currencies
+from billing.selectors.forecast import Forecast, forecast_month
+from billing.selectors.statements import compute_statements
 from common.errors import NotFound
 from tenants.actor import Actor
 from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class ThresholdReport:
+    """A threshold in this month. It may be reached before the next evaluation fires it."""
+
+    rule: Threshold
+    fired_at: datetime | None
+    is_reached: bool
+
+
+@dataclass(frozen=True, slots=True)
+class BudgetReport:
+    """A budget, and how the month stands. `spent` and `forecast` are in the `billed_currency`."""
+
+    rules: BudgetRules
+    is_armed: bool
+    has_question: bool
+    thresholds: list[ThresholdReport]
+    billed_currency: str
+    spent: int
+    forecast: Forecast
+
+
+def report_budget(budget: Budget, now: datetime) -> BudgetReport:
+    """Compare a budget with the present figures, which are those of the usage page."""
+    key = budget.organization_id
+    statement, forecast = compute_statements([key], Period.at(now), now=now)[key], forecast_month(key, now)
+    thresholds = []
+    for row in budget.thresholds.all():
+        is_reached = row.rule.is_reached(budget.amount, spent=statement.net, forecast=forecast.net)
+        thresholds.append(ThresholdReport(row.rule, row.find_firing(now), is_reached or bool(row.find_firing(now))))
+    is_armed, has_question = budget.armed_at is not None, bool(list_open_questions(budget, now))
+    return BudgetReport(budget.rules, is_armed, has_question, thresholds, statement.currency, statement.net, forecast)
+
+
+def load_currency(organization_id: UUID, now: datetime) -> str:
+    """Return the currency that a budget must have."""
+    return load_currencies([organization_id])[organization_id]
 
 
 def find_budget(actor: Actor) -> Budget | None:

@@ -52,20 +52,20 @@ def list_due(now: datetime) -> QuerySet[Budget]:
 
 @transaction.atomic
 def claim_due(*, now: datetime) -> list[UUID]:
-    """Return a batch of due budgets that no other clock process has. A batch that fails delays no other."""
+    """Claim a batch of due budgets, and return their organizations. A batch that then fails delays no other."""
     due = list_due(now).order_by("due_at").select_for_update(skip_locked=True)
-    budget_ids = list(due.values_list("pk", flat=True)[:BATCH])
-    Budget.objects.filter(pk__in=budget_ids).update(due_at=now + CLAIM_TTL)
-    return budget_ids
+    organization_ids = list(due.values_list("organization_id", flat=True)[:BATCH])
+    Budget.objects.filter(organization_id__in=organization_ids).update(due_at=now + CLAIM_TTL)
+    return organization_ids
 
 
 @transaction.atomic
-def evaluate_budgets(*, budget_ids: Collection[UUID], now: datetime) -> list[UUID]:
+def evaluate_budgets(*, organization_ids: Collection[UUID], now: datetime) -> list[UUID]:
     """Evaluate budgets, and return the organizations whose armed budget now suspends clusters.
 
     A firing, its audit event and its mails are one transaction under the budget's lock, so they happen once.
     """
-    rows = Budget.objects.filter(pk__in=budget_ids).order_by("pk").select_for_update()
+    rows = Budget.objects.filter(organization_id__in=organization_ids).order_by("pk").select_for_update()
     budgets = {row.organization_id: row for row in rows.prefetch_related("thresholds")}
     statements, forecasts = compute_statements(budgets, Period.at(now), now=now), forecast_months(budgets, now)
     for key, budget in budgets.items():
@@ -96,7 +96,9 @@ def _has_fired_suspension(budget: Budget, now: datetime) -> bool:
 
 def _fire_reached(budget: Budget, now: datetime) -> None:
     for row in budget.thresholds.all():
-        if not row.find_firing(now) and row.rule.is_reached(budget.amount, spent=budget.spent, forecast=budget.forecast):
+        if not row.find_firing(now) and row.rule.is_reached(
+            budget.amount, spent=budget.spent, forecast=budget.forecast
+        ):
             _fire(budget, row, now)
 
 

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 from django.db import transaction
 
 from billing.models import Budget, BudgetThreshold
 from billing.pricing.hours import clean_time_zone
 from billing.pricing.thresholds import BudgetRules, Threshold
-from billing.selectors.accounts import load_currencies
-from billing.selectors.budgets import get_budget, list_open_questions
+from billing.selectors.budgets import get_budget, list_open_questions, load_currency
 from common.errors import Conflict, InvalidRequest, NotPermitted
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
@@ -26,15 +25,15 @@ MAX_THRESHOLDS = 8
 
 
 @transaction.atomic
-def save_budget(*, actor: Actor, rules: BudgetRules, now: datetime) -> None:
+def save_budget(*, actor: Actor, rules: BudgetRules, now: datetime) -> Budget:
     """Set the organization's budget. Any change disarms it, and a new amount lets each threshold fire again."""
     actor.require(Permission.BILLING_WRITE)
     lock_organization(actor.organization)
-    rules = _clean(rules, load_currencies([actor.organization])[actor.organization])
+    rules = _clean(rules, load_currency(actor.organization, now))
     stored = Budget.objects.for_organization(actor.organization).select_for_update().first()
     before = stored.rules if stored else None
-    if rules == before:
-        return
+    if stored and rules == before:
+        return stored
     changes = {name: (_describe(before).get(name), value) for name, value in _describe(rules).items()}
     if stored and stored.armed_at:
         changes["is_armed"] = (True, False)
@@ -45,6 +44,7 @@ def save_budget(*, actor: Actor, rules: BudgetRules, now: datetime) -> None:
     _replace_thresholds(budget, rules.thresholds, keeps_firings=is_same_amount)
     changed = {name: pair for name, pair in changes.items() if pair[0] != pair[1]}
     audit.record(actor, action="budget.saved", target=budget, changes=changed)
+    return budget
 
 
 @transaction.atomic
@@ -56,7 +56,7 @@ def remove_budget(*, actor: Actor) -> None:
 
 
 @transaction.atomic
-def arm_budget(*, actor: Actor, revision: UUID | None, now: datetime) -> None:
+def arm_budget(*, actor: Actor, revision: str, now: datetime) -> None:
     """Let the budget suspend development clusters. Only its simulation's page tells a person the `revision`.
 
     Raises:
@@ -64,8 +64,8 @@ def arm_budget(*, actor: Actor, revision: UUID | None, now: datetime) -> None:
     """
     actor.require(Permission.CLUSTERS_WRITE)
     budget = _lock_budget(actor)
-    if revision != budget.revision:
-        raise Conflict("The budget has changed since you saw its simulation. Check this new one, and then arm it.")
+    if revision != str(budget.revision):
+        raise Conflict("The budget has changed since you saw its simulation. See the new one, and then arm it.")
     if not budget.rules.needs_arming:
         raise Conflict("No threshold suspends clusters, so there is nothing to arm.")
     if budget.armed_at is None:

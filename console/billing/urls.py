@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import details, invoices
+from console.billing import budgets, details, invoices
 
 urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
+    path("budget", budgets.budget_page, name="budget"),
+    path("budget/edit", budgets.budget_edit, name="budget_edit"),
+    path("budget/simulation", budgets.budget_simulation, name="budget_simulation"),
+    path("budget/arm", budgets.budget_arm, name="budget_arm"),
+    path("budget/disarm", budgets.budget_disarm, name="budget_disarm"),
+    path("budget/remove", budgets.budget_remove, name="budget_remove"),
+    path("budget/question", budgets.budget_question, name="budget_question"),
     path("billing-details", details.billing_details, name="billing_details"),
 ]

@@ -10,7 +10,7 @@ from rest_framework import serializers, status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from billing.pricing.hours import WEEKDAYS, WeeklyHours, parse_time_of_day, parse_weekdays
+from billing.pricing.hours import WEEKDAYS, format_hours, parse_hours
 from provisioning import selectors
 from provisioning.api.base import ActorView
 from provisioning.selectors import sleep as read
@@ -65,8 +65,7 @@ class SleepCalendarView(ActorView):
         """Set the hours in which the cluster runs. Outside them it is suspended, also right now."""
         cluster = selectors.cluster(self.actor, cluster_id).row
         body = read_body(SleepCalendarChange, request)
-        starts, ends = (parse_time_of_day(body[name], field=name) for name in ("starts", "ends"))
-        hours = WeeklyHours(parse_weekdays(body["weekdays"]), starts, ends, body["time_zone"])
+        hours = parse_hours(body["weekdays"], body["starts"], body["ends"], body["time_zone"])
         calendar = sleep_requests.save_calendar(
             actor=self.actor, cluster_id=cluster_id, hours=hours, is_confirmed=body["is_confirmed"], now=database_now()
         )
@@ -81,10 +80,7 @@ class SleepCalendarView(ActorView):
 
 def _represent(calendar: SleepCalendar, cluster: Cluster) -> dict[str, Any]:
     return {
-        "weekdays": [WEEKDAYS[day] for day in calendar.weekdays],
-        "starts": f"{calendar.starts:%H:%M}",
-        "ends": f"{calendar.ends:%H:%M}",
-        "time_zone": calendar.time_zone,
+        **format_hours(calendar.hours),
         "is_active": read.is_calendar_active(calendar, cluster),
         "confirmed_by": calendar.confirmed_by or None,
     }

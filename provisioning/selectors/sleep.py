@@ -7,8 +7,10 @@ from datetime import datetime
 
 from django.db.models import Max, Q, QuerySet
 
+from billing.models import Budget
+from billing.pricing.hours import WeeklyHours
 from billing.pricing.simulation import Simulation
-from billing.selectors.budgets import get_budget
+from billing.selectors.forecast import estimate_saving
 from billing.selectors.simulations import simulate_last_month
 from common.errors import NotFound
 from provisioning.enums import OperationKind, SleepReason, Stage
@@ -30,6 +32,28 @@ class BudgetSimulation:
 
     result: Simulation
     slept: list[tuple[str, int]]
+
+
+@dataclass(frozen=True, slots=True)
+class CalendarPreview:
+    """What a calendar means for a cluster. `since` and `until` are those of the present or next sleep."""
+
+    hours_asleep: float
+    saving: int
+    currency: str
+    since: datetime
+    until: datetime
+    is_asleep_now: bool
+
+
+def preview_calendar(cluster: Cluster, hours: WeeklyHours, now: datetime) -> CalendarPreview:
+    """Return the hours asleep in a week, and the saving in a month."""
+    share = hours.share_paused
+    saving, currency = estimate_saving(
+        cluster.organization_id, cluster.pk, cluster.size_id, share_asleep=share, now=now
+    )
+    since, until = hours.find_pause(now)
+    return CalendarPreview(round(share * 7 * 24, 1), saving, currency, since, until, is_asleep_now=since <= now)
 
 
 def find_calendar(cluster: Cluster) -> SleepCalendar | None:
@@ -84,11 +108,11 @@ def list_suspendable_clusters(actor: Actor) -> list[Cluster]:
     return list(clusters.select_related("size"))
 
 
-def simulate_budget(actor: Actor, now: datetime) -> BudgetSimulation:
+def simulate_budget(budget: Budget, now: datetime) -> BudgetSimulation:
     """Simulate the budget on last month. Clusters count with their latest stage, also those deleted since."""
-    clusters = Cluster.objects.for_organization(actor.organization).filter(IS_DEVELOPMENT)
+    clusters = Cluster.objects.for_organization(budget.organization_id).filter(IS_DEVELOPMENT)
     names = dict(clusters.values_list("pk", "name"))
-    result = simulate_last_month(get_budget(actor), names, now)
+    result = simulate_last_month(budget, names, now)
     return BudgetSimulation(result, sorted((names[key], seconds) for key, seconds in result.slept_seconds.items()))
 
 

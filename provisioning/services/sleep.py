@@ -61,11 +61,14 @@ def run_due() -> None:
 
 def evaluate_due_budgets(*, now: datetime) -> None:
     """Evaluate a batch of budgets, and make the clusters due that they want suspended."""
-    if budget_ids := budget_evaluation.claim_due(now=now):
+    if claimed := budget_evaluation.claim_due(now=now):
         with transaction.atomic():
-            organization_ids = budget_evaluation.evaluate_budgets(budget_ids=budget_ids, now=now)
-            clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=organization_ids)
+            suspending = budget_evaluation.evaluate_budgets(organization_ids=claimed, now=now)
+            clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=suspending)
             request_checks(clusters.order_by("pk").only("organization_id"), now=now)
+            # A budget may have been changed and armed again before anything saw it disarmed.
+            asleep = SleepState.objects.filter(organization_id__in=claimed, reason__in=_BUDGET_REASONS.values())
+            asleep.update(due_at=now)
 
 
 def request_checks(clusters: Iterable[Cluster], *, now: datetime) -> None:
@@ -87,7 +90,9 @@ def check_due_clusters(*, now: datetime) -> None:
 
 def _list_due(now: datetime) -> QuerySet[SleepState]:
     has_changed = ~Q(checked_generation=F("cluster__spec_generation"))
-    is_disarmed = Q(reason__in=_BUDGET_REASONS.values()) & ~Q(organization__in=list_armed_budgets().values("organization"))
+    is_disarmed = Q(reason__in=_BUDGET_REASONS.values()) & ~Q(
+        organization__in=list_armed_budgets().values("organization")
+    )
     return SleepState.objects.filter(Q(due_at__lte=now) | has_changed | is_disarmed, cluster__deleted_at=None).exclude(
         cluster__lifecycle=Lifecycle.DELETED
     )

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import replace
 from datetime import datetime
 from uuid import UUID
 
 from django.db import transaction
 
-from billing.pricing.hours import WeeklyHours, clean_time_zone
+from billing.pricing.hours import WeeklyHours
 from billing.services.budgets import record_answer
-from common.errors import Conflict, InvalidRequest
+from common.errors import Conflict
 from provisioning.enums import SleepReason
 from provisioning.errors import ConfirmationNeeded
 from provisioning.models import Cluster
@@ -36,7 +35,7 @@ def save_calendar(
         ConfirmationNeeded: the cluster is protected or not for development, and no person has confirmed these hours.
     """
     cluster, _ = lock_for_change(actor, cluster_id, None, Change.SCHEDULE)
-    hours, before = clean_hours(hours), read.find_calendar(cluster)
+    before = read.find_calendar(cluster)
     if before and before.hours == hours and read.is_calendar_active(before, cluster):
         return before
     confirmed_by = _check_confirmation(actor, cluster, is_confirmed=is_confirmed)
@@ -63,13 +62,13 @@ def remove_calendar(*, actor: Actor, cluster_id: UUID, now: datetime) -> None:
 
 
 @transaction.atomic
-def answer_budget(*, actor: Actor, cluster_ids: Collection[UUID], now: datetime) -> None:
+def answer_budget(*, actor: Actor, cluster_ids: Collection[str], now: datetime) -> None:
     """Answer a budget's question: suspend these clusters, or none, until somebody resumes them.
 
     Raises:
         Conflict: the question is closed, or one of the clusters cannot be suspended. Nothing is changed then.
     """
-    clusters = [row for row in read.list_suspendable_clusters(actor) if row.pk in cluster_ids]
+    clusters = [row for row in read.list_suspendable_clusters(actor) if str(row.pk) in cluster_ids]
     if len(clusters) != len(set(cluster_ids)):
         raise Conflict("One of these clusters was suspended, protected or deleted in the meantime. Choose again.")
     record_answer(actor=actor, suspended_names=[row.name for row in clusters], now=now)
@@ -78,13 +77,6 @@ def answer_budget(*, actor: Actor, cluster_ids: Collection[UUID], now: datetime)
         # Later than the operation, which would otherwise count as overruling this sleep.
         sleep = {"reason": SleepReason.BUDGET_CONFIRMED, "since": database_now(), "until": None}
         SleepState.objects.update_or_create(organization_id=row.organization_id, cluster=row, defaults=sleep)
-
-
-def clean_hours(hours: WeeklyHours) -> WeeklyHours:
-    """Return a calendar's hours with the full name of their time zone. Raises `InvalidRequest`."""
-    if not hours.share_paused:
-        raise InvalidRequest("With these hours the cluster never sleeps. Leave out a day, or some hours.", field="ends")
-    return replace(hours, time_zone=clean_time_zone(hours.time_zone))
 
 
 def _check_confirmation(actor: Actor, cluster: Cluster, *, is_confirmed: bool) -> str:

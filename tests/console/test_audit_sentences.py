@@ -38,7 +38,8 @@ def actions_in_source() -> set[str]:
         node
         for source in filter(RECORDS.search, sources)
         for node in ast.walk(ast.parse(source))
-        if isinstance(node, ast.FunctionDef) and re.search(r"record(_about|_each|_account_change)?\(", ast.unparse(node))
+        if isinstance(node, ast.FunctionDef)
+        and re.search(r"record(_about|_each|_account_change)?\(", ast.unparse(node))
     )
     return {text for function in functions for text in strings_in(function) if ACTION.fullmatch(text)}
 
