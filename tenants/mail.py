@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from datetime import timedelta
 from enum import Enum, auto
 from smtplib import SMTPDataError, SMTPRecipientsRefused
@@ -67,10 +67,11 @@ class RenderedMail:
 
 @dataclass(frozen=True, slots=True)
 class MailTopic:
-    """What a mail of a higher layer is about: its name, and the path of its page."""
+    """What a mail of a higher layer is about: its name, the path of its page, and what else its text needs."""
 
     name: str
     path: str
+    details: Mapping[str, object] = field(default_factory=dict)
 
 
 # Higher layers add their kinds at startup. A function returns None if the mail is obsolete.

@@ -271,6 +271,7 @@ class MailKind(models.TextChoices):
     SECURITY_NOTICE = "security_notice"
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
+    INVOICE_ISSUED = "invoice_issued"
 
 
 class OutgoingMail(models.Model):

@@ -11,7 +11,7 @@ from django.http import HttpRequest
 
 from billing.models import Adjustment
 from billing.pricing.money import format_money, parse_money
-from billing.selectors.accounts import load_currencies
+from billing.selectors.adjustments import find_month_to_adjust
 from billing.services.corrections import add_adjustment, check_adjustment
 from common.errors import InvalidRequest
 from tenants.admin.base import OperatorAdmin, operator_of
@@ -32,10 +32,10 @@ class AdjustmentForm(forms.ModelForm):  # type: ignore[type-arg]
         super().clean()
         if self.errors:
             return
-        values, organization_id = self.cleaned_data, self.cleaned_data["organization"].pk
+        values = self.cleaned_data
+        _, currency = find_month_to_adjust(values["organization"].pk, now=database_now())
         try:
-            amount = parse_money(values["typed_amount"], load_currencies([organization_id])[organization_id])
-            self.instance.amount = values["sign"] * amount
+            self.instance.amount = values["sign"] * parse_money(values["typed_amount"], currency)
             check_adjustment(amount=self.instance.amount, reason=values["reason"])
         except InvalidRequest as error:
             self.add_error("reason" if error.details.get("field") == "reason" else "typed_amount", error.message)

@@ -111,8 +111,7 @@ class InvoiceAdmin(OperatorAdmin):
     @admin.display
     def of_which_tax(self, invoice: Invoice) -> str:
         """Return the tax with its rate."""
-        rate = f"{invoice.get_tax_category_display().lower()}, {invoice.tax_percent.normalize():f} %"
-        return f"{format_money(invoice.tax, invoice.currency)} ({rate})"
+        return f"{format_money(invoice.tax, invoice.currency)} ({invoice.tax_rule})"
 
     @admin.display
     def billed_to(self, invoice: Invoice) -> str:

@@ -11,6 +11,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from billing.selectors import invoices
+from billing.selectors.payments import load_payment_states
 from tenants.api.base import actor_in, page_response, page_serializer
 from tenants.api.queries import PageQuery
 from tenants.api.strict import StrictView, accepts
@@ -24,7 +25,6 @@ class InvoiceShape(Shape):
     id = serializers.UUIDField()
     kind = serializers.CharField(help_text="`invoice` or `credit_note`.")
     month = serializers.CharField(source="period", help_text="Such as `2026-11`.")
-    is_final = serializers.BooleanField()
     review_until = serializers.DateTimeField(help_text="When a draft becomes final.")
     number = serializers.CharField(allow_blank=True, help_text="Empty in a draft.")
     issued_on = serializers.DateField(allow_null=True)
@@ -36,6 +36,16 @@ class InvoiceShape(Shape):
     tax_percent = serializers.DecimalField(max_digits=5, decimal_places=2)
     tax = serializers.IntegerField()
     total = serializers.IntegerField()
+    status = serializers.SerializerMethodField(help_text="Such as `draft`, `open` or `paid`.")
+    outstanding = serializers.SerializerMethodField(help_text="What is left to pay. Negative if a refund is due.")
+
+    def get_status(self, invoice: Any) -> str:
+        """Return the code of its payment state."""
+        return str(self.context["states"][invoice.pk].code)
+
+    def get_outstanding(self, invoice: Any) -> int:
+        """Return the total, less credit notes and payments."""
+        return int(self.context["states"][invoice.pk].outstanding)
 
 
 class InvoicePartyShape(Shape):
@@ -101,7 +111,8 @@ class InvoicesView(StrictView):
     def get(self, request: Request) -> Response:
         """List invoices, drafts and credit notes, newest first."""
         items = invoices.page_invoices(actor_in(request), self.page)
-        return page_response(items, lambda invoice: dict(InvoiceShape(invoice).data))
+        context = {"states": load_payment_states(items.items)}
+        return page_response(items, lambda invoice: dict(InvoiceShape(invoice, context=context).data))
 
 
 class InvoiceView(StrictView):
@@ -110,4 +121,5 @@ class InvoiceView(StrictView):
     @extend_schema(operation_id="get_invoice", responses=InvoiceDetailShape)
     def get(self, request: Request, invoice_id: UUID) -> Response:
         """Get it with its lines, each with its usage and its price rule."""
-        return Response(InvoiceDetailShape(invoices.get_invoice(actor_in(request), invoice_id)).data)
+        invoice = invoices.get_invoice(actor_in(request), invoice_id)
+        return Response(InvoiceDetailShape(invoice, context={"states": load_payment_states([invoice])}).data)

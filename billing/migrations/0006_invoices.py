@@ -141,7 +141,7 @@ class Migration(migrations.Migration):
                 ("description", models.CharField(max_length=200)),
                 ("since", models.DateTimeField()),
                 ("until", models.DateTimeField()),
-                ("price_book", models.CharField(blank=True, max_length=100)),
+                ("price_book", models.CharField(blank=True, max_length=200)),
                 (
                     "meter",
                     models.CharField(

@@ -11,6 +11,7 @@ from django.db.models.functions import Now
 from billing.enums import ChargeKind, InvoiceKind, Meter, TaxCategory, choices_of
 from billing.pricing.periods import Period
 from billing.pricing.rating import Tier
+from billing.pricing.tax import TaxRule
 from tenants.models import OwnedByOrganization
 
 MAX_REASON_LENGTH = 150
@@ -61,6 +62,11 @@ class Invoice(OwnedByOrganization):
         return Period(self.month)
 
     @property
+    def tax_rule(self) -> TaxRule:
+        """How it is taxed."""
+        return TaxRule(TaxCategory(self.tax_category), self.tax_percent)
+
+    @property
     def is_final(self) -> bool:
         """Whether it has been issued."""
         return bool(self.number)
@@ -89,7 +95,7 @@ class InvoiceLine(OwnedByOrganization):
     description = models.CharField(max_length=200)
     since = models.DateTimeField()
     until = models.DateTimeField()
-    price_book = models.CharField(max_length=100, blank=True)
+    price_book = models.CharField(max_length=200, blank=True)
     meter = models.CharField(max_length=16, choices=choices_of(Meter), blank=True)
     size = models.CharField(max_length=32, blank=True)
     quantity = models.BigIntegerField(default=0)

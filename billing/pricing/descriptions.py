@@ -19,6 +19,8 @@ METER_TITLES = {
 
 def describe_charge(charge: Charge) -> str:
     """Return a charge's title, such as `Running time, small`."""
+    if charge.reason:
+        return charge.reason
     if charge.meter is not None:
         return ", ".join(filter(None, (METER_TITLES[charge.meter], charge.size)))
     terms = charge.terms

@@ -92,6 +92,9 @@ class Charge:
     quantity: int = 0
     tier: Tier | None = None
     shares: tuple[ResourceShare, ...] = ()
+    # Only adjustments have a reason, and only an operator's have an id.
+    reason: str = ""
+    adjustment_id: UUID | None = None
 
 
 def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charge]:

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from uuid import UUID
 
 from django.db.models import Exists, F, Q, Sum
 
-from billing.enums import ChargeKind, Meter
-from billing.models import Adjustment, DraftProgress, InvoiceLine, LateCount
+from billing.enums import Meter
+from billing.models import Adjustment, DraftProgress, Invoice, LateCount
 from billing.pricing.adjustments import OpenAdjustment, rate_late_usage
 from billing.pricing.periods import Period
 from billing.pricing.rating import Charge
 from billing.pricing.usage import Usage, UsageWindow
+from billing.selectors.accounts import load_currencies
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
+
+
+def find_month_to_adjust(organization_id: UUID, *, now: datetime) -> tuple[Period, str]:
+    """Return the month that a new adjustment belongs to, and its currency: the latest draft's, or the running one."""
+    if draft := Invoice.objects.for_organization(organization_id).filter(number="").order_by("month").last():
+        return draft.period, draft.currency
+    return Period.at(now), load_currencies([organization_id], Period.at(now))[organization_id]
 
 
 def load_open_adjustments(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[OpenAdjustment]]:
@@ -55,35 +63,11 @@ def _rate_counts(
     all_terms = load_terms({key: currencies[key] for key in counts}, own_period)
     priced = [(key, terms) for key in counts for terms in all_terms[key] if terms.prices]
     windows = [UsageWindow(key, terms.since, terms.until) for key, terms in priced]
-    for (key, terms), billed in zip(priced, _load_billed_usage(windows, own_period), strict=True):
+    for (key, terms), billed in zip(priced, measure_usage(windows), strict=True):
         rows = [row for row in counts[key] if terms.since <= row.hour < terms.until]
         if late := _to_usage(row for row in rows if _is_new(row, period)):
             billed_late = _to_usage(row for row in rows if not _is_new(row, period))
             yield key, rate_late_usage(terms, billed + billed_late, late)
-
-
-def _load_billed_usage(windows: Sequence[UsageWindow], period: Period) -> list[list[Usage]]:
-    """Return each window's usage as it was invoiced, or as it is stored if there was no invoice.
-
-    Lines come first, because daily sums cannot tell on which side of a change of terms an instance started.
-    """
-    lines = defaultdict(list)
-    keys = {window.organization_id for window in windows}
-    for line in InvoiceLine.objects.filter(organization_id__in=keys, invoice__month=period.month, kind=ChargeKind.USAGE):
-        lines[line.organization_id].append(line)
-    return [
-        _read_lines(lines[window.organization_id], window) if window.organization_id in lines else measured
-        for window, measured in zip(windows, measure_usage(windows), strict=True)
-    ]
-
-
-def _read_lines(lines: Iterable[InvoiceLine], window: UsageWindow) -> list[Usage]:
-    return [
-        Usage(UUID(share["id"]), Meter(line.meter), line.size, share["quantity"])
-        for line in lines
-        if window.since <= line.since < window.until
-        for share in line.shares
-    ]
 
 
 def _is_new(count: LateCount, period: Period) -> bool:

@@ -5,14 +5,12 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from uuid import UUID
 
-from billing.enums import ChargeKind, InvoiceKind, TaxCategory
+from billing.enums import ChargeKind, InvoiceKind
 from billing.errors import InvoiceFinal
 from billing.models import Adjustment, Invoice, InvoiceLine
 from billing.models.invoices import MAX_REASON_LENGTH
 from billing.pricing.money import format_money
-from billing.pricing.periods import Period
-from billing.pricing.tax import TaxRule
-from billing.selectors.accounts import load_currencies
+from billing.selectors.adjustments import find_month_to_adjust
 from billing.selectors.invoices import sum_credit_notes
 from billing.services.drafts import write_drafts
 from billing.services.invoices import finalize_drafts
@@ -65,16 +63,15 @@ def check_adjustment(*, amount: int, reason: str) -> None:
 def add_adjustment(*, actor: Actor, organization_id: UUID, amount: int, reason: str, now: datetime) -> Adjustment:
     """Charge an amount without tax, or credit a negative one: on the draft in review, or else in this month."""
     check_adjustment(amount=amount, reason=reason)
-    currency = load_currencies([organization_id])[organization_id]
-    draft = Invoice.objects.for_organization(organization_id).filter(number="").order_by("month").last()
+    period, currency = find_month_to_adjust(organization_id, now=now)
     adjustment = Adjustment.objects.create(
         organization_id=organization_id,
-        month=draft.month if draft else Period.at(now).month,
+        month=period.month,
         currency=currency,
         amount=amount,
         reason=_clean_reason(reason),
     )
-    if draft:
+    if draft := Invoice.objects.for_organization(organization_id).filter(number="", month=period.month).first():
         _redraft(draft, now)
     changes = {"amount": (None, format_money(amount, currency)), "reason": (None, adjustment.reason)}
     audit.record(actor, action="operator.adjustment.created", target=adjustment, changes=changes)
@@ -96,7 +93,7 @@ def issue_credit_note(*, actor: Actor, invoice_id: UUID, net: int | None, reason
         most = format_money(left, invoice.currency)
         raise InvalidRequest(f"Enter more than zero and at most {most}, which is left without tax.", field="net")
     # Rounding the running sum makes the tax of all credit notes add up to the invoice's.
-    tax = TaxRule(TaxCategory(invoice.tax_category), invoice.tax_percent).apply(credited_net + net) - credited_tax
+    tax = invoice.tax_rule.apply(credited_net + net) - credited_tax
     note = _draft_credit_note(invoice, net=net, tax=tax, reason=_clean_reason(reason), now=now)
     issue_drafts(kind=InvoiceKind.CREDIT_NOTE, drafts=[note], now=now)
     changes = {"number": (None, note.number), "total": (None, format_money(note.total, note.currency))}

@@ -7,6 +7,7 @@ from uuid import UUID
 from django.db import transaction
 
 from billing.models import Invoice, UnannouncedInvoice
+from billing.pricing.money import format_money
 from billing.selectors.recipients import list_recipients
 from tenants import mail
 from tenants import services as tenancy
@@ -35,4 +36,5 @@ def register_topics() -> None:
 
 def _find_topic(queued: OutgoingMail) -> mail.MailTopic:
     invoice = Invoice.objects.select_related("organization", "credits").get(pk=UUID(queued.subject_id))
-    return mail.MailTopic(invoice.number, f"/invoices/{invoice.pk}", {"invoice": invoice})
+    details = {"invoice": invoice, "total": format_money(invoice.total, invoice.currency)}
+    return mail.MailTopic(invoice.number, f"/invoices/{invoice.pk}", details)

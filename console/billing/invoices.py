@@ -9,6 +9,7 @@ from django.shortcuts import render
 from django.views.decorators.http import require_GET
 
 from billing.selectors.invoices import get_invoice
+from billing.selectors.payments import load_payment_states
 from console.views.common import organization_page
 from tenants.actor import Actor
 
@@ -17,4 +18,10 @@ from tenants.actor import Actor
 @organization_page
 def invoice_page(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpResponse:
     """Show it with its lines, each of which opens to its usage and its price rule."""
-    return render(request, "console/billing/invoice.html", {"invoice": get_invoice(actor, invoice_id)})
+    invoice = get_invoice(actor, invoice_id)
+    context = {
+        "invoice": invoice,
+        "payment": load_payment_states([invoice])[invoice.pk],
+        "credit_notes": list(invoice.credit_notes.order_by("number")),
+    }
+    return render(request, "console/billing/invoice.html", context)

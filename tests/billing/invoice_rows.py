@@ -3,7 +3,8 @@
 from datetime import timedelta
 
 from billing.enums import Meter
-from billing.models import PriceBook
+from billing.models import PriceBook, Seller
+from billing.services.corrections import add_adjustment
 from billing.services.drafts import write_drafts
 from billing.services.invoices import DRAFT_DELAY, finalize_drafts
 from billing.services.numbers import lock_invoices
@@ -11,6 +12,8 @@ from tenants.actor import SYSTEM
 from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource, make_span
 
 REVIEW = timedelta(hours=72)
+DRAFTED_AT = NOVEMBER.until + DRAFT_DELAY
+FINAL_AT = DRAFTED_AT + REVIEW
 
 
 def make_usage(organization, period=NOVEMBER):
@@ -48,3 +51,9 @@ def make_invoice(organization, period=NOVEMBER):
 def adjust(organization, amount, reason="Outage on 3 November", now=FINAL_AT):
     """Add an operator's charge, or with a negative amount a credit."""
     return add_adjustment(actor=SYSTEM, organization_id=organization.pk, amount=amount, reason=reason, now=now)
+
+
+def make_taxing_seller():
+    """Create a seller who charges 19 % at home."""
+    address = {"street": "Kai 1", "postcode": "20457", "city": "Hamburg", "country": "DE"}
+    return Seller.objects.create(legal_name="Engines GmbH", vat_id="DE136695976", **address)

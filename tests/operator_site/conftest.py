@@ -10,6 +10,7 @@ from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
 from tenants import services as tenancy
 from tenants.models import MailKind, OutgoingMail, User
+from tests.billing.invoice_rows import adjust, make_invoice
 from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
@@ -47,6 +48,8 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
     make_orphan(alice)
+    make_invoice(alice.organization)
+    adjust(alice.organization, -500)
     Announcement.objects.create(text="Hello")
     stale_database.advance_sequence()
     return cluster
