@@ -27,3 +27,8 @@ def _sum(rows: QuerySet[Any], amount: Any) -> Coalesce:
     # Django would group by row for `Sum`.
     total = Func(amount, template="SUM(%(expressions)s)::bigint", output_field=BigIntegerField())
     return Coalesce(Subquery(rows.order_by().values(total=total)), 0, output_field=BigIntegerField())
+
+
+def query_unpaid() -> QuerySet[Any]:
+    """Return the invoices of `query_balances` for which the buyer still owes something."""
+    return query_balances().filter(balance__gt=0)

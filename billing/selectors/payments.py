@@ -16,7 +16,7 @@ from django.db.models.functions import Now, TruncDate
 from billing.enums import PaymentMethod, PaymentOutcome
 from billing.models import Invoice, Payment
 from billing.providers import has_provider
-from billing.selectors.balances import query_balances
+from billing.selectors.balances import query_balances, query_unpaid
 
 # If an invoice was settled in several ways, the first of these names it.
 _SETTLED_LABELS = {
@@ -78,7 +78,7 @@ def list_organizations_in_arrears(now: datetime) -> list[Arrears]:
         return []
     # An invoice that was settled when it fell due needs no balance.
     may_be_open = Q(receivable=None) | Q(receivable__check_at__isnull=False) | Q(receivable__warned_at__isnull=False)
-    overdue = query_balances().filter(may_be_open, due_on__lt=now.date(), balance__gt=0).order_by("due_on", "number")
+    overdue = query_unpaid().filter(may_be_open, due_on__lt=now.date()).order_by("due_on", "number")
     columns = ("organization_id", "organization__name", "currency", "balance", "due_on", "receivable__restricted_from")
     groups = defaultdict(list)
     for row in overdue.values_list(*columns, named=True):

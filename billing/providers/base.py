@@ -1,0 +1,84 @@
+"""What Flowplane asks of a payment provider. Amounts are in the minor units of ISO 4217."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import date, datetime
+from typing import Protocol
+from uuid import UUID
+
+from billing.enums import PaymentOutcome
+from billing.models import Invoice
+
+# The failure code of an amount that is below the provider's minimum.
+AMOUNT_TOO_SMALL = "amount_too_small"
+
+
+@dataclass(frozen=True, slots=True)
+class Card:
+    """A card that the provider keeps. The label has its brand, last digits and expiry."""
+
+    id: str
+    label: str
+
+
+@dataclass(frozen=True, slots=True)
+class CardPayment:
+    """A charge, or with a negative amount a refund. It has no id if the provider refused to create it.
+
+    Attributes:
+        month: the month of a charge's invoice. Unlike an invoice's id and number, it survives a restored database.
+        is_prepared: the charge has not been confirmed, so no money has moved.
+    """
+
+    id: str
+    amount: int
+    outcome: PaymentOutcome
+    failure_code: str = ""
+    month: date | None = None
+    is_prepared: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SignedEvent:
+    """The provider's word that something about a customer has changed. Other events have no `customer_id`."""
+
+    id: str
+    customer_id: str
+
+
+class PaymentProvider(Protocol):
+    """Keeps cards and moves money. A method that calls the provider raises `ProviderUnavailable`."""
+
+    def ensure_customer(self, organization_id: UUID, name: str) -> str:
+        """Return the id of the organization's customer, even one that the database has lost. Create one if needed."""
+
+    def start_card_setup(self, customer_id: str, return_url: str) -> str:
+        """Return the address of the provider's page on which a person enters a card."""
+
+    def keep_newest_card(self, customer_id: str) -> Card | None:
+        """Return the customer's newest card, and remove the others."""
+
+    def list_charges(self, customer_id: str) -> list[CardPayment]:
+        """Return every charge that was ever prepared for an invoice of this customer."""
+
+    def prepare_charge(self, customer_id: str, card_id: str, invoice: Invoice, amount: int) -> CardPayment:
+        """Create a charge without moving money."""
+
+    def confirm_charge(self, charge_id: str) -> CardPayment:
+        """Take a prepared charge's money. However often this is called, the card is charged at most once."""
+
+    def list_refunds(self, charge_id: str) -> list[CardPayment]:
+        """Return a charge's refunds. One that is under way counts as a success until it fails."""
+
+    def refund(self, charge_id: str, amount: int, currency: str, *, position: int) -> CardPayment:
+        """Refund a part of a charge that has `position` refunds. Concurrent calls with one position make one refund."""
+
+    def round_down(self, amount: int, currency: str) -> int:
+        """Return the largest part of an amount that the provider's units can express. No call."""
+
+    def find_minimum(self, currency: str) -> int:
+        """Return the smallest amount that is worth an attempt to charge. No call."""
+
+    def read_event(self, body: bytes, signature: str, now: datetime) -> SignedEvent:
+        """Return the event in a request. Raises `InvalidRequest` unless the provider has just signed it. No call."""

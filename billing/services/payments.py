@@ -1,0 +1,69 @@
+"""Payments that need no provider: what operators record, and what is too small to charge.
+
+Every writer of payments holds `lock_invoices`, so a balance that it has read stays true until it commits.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+from uuid import UUID
+
+from billing.enums import PaymentMethod
+from billing.models import Invoice, Payment
+from billing.pricing.money import format_money
+from billing.selectors.balances import query_balances
+from billing.selectors.charges import has_pending_charge
+from billing.services.numbers import lock_invoices
+from common.errors import Conflict, InvalidRequest
+from tenants import audit
+from tenants.actor import Actor
+
+TOO_SMALL = "Too small to charge"
+
+
+def build_payment(invoice: Invoice, method: PaymentMethod, amount: int, reference: str) -> Payment:
+    """Return an unsaved, successful payment."""
+    fields = {"method": method, "amount": amount, "reference": reference}
+    return Payment(organization_id=invoice.organization_id, invoice=invoice, **fields)
+
+
+def describe_payment(payment: Payment) -> audit.Changes:
+    """Return a payment as the changes of an audit event."""
+    invoice = payment.invoice
+    amount = format_money(payment.amount, invoice.currency)
+    return {"invoice": (None, invoice.number), "method": (None, payment.method), "amount": (None, amount)}
+
+
+@lock_invoices()
+def record_transfer(*, actor: Actor, invoice_id: UUID, amount: int, reference: str) -> None:
+    """Record money that arrived by bank, or with a negative amount was sent back. Raises `Conflict` or `InvalidRequest`.
+
+    More than the balance may arrive. The rest is then a refund that is due.
+    """
+    invoice = _get_unsettled(invoice_id)
+    if invoice.balance > 0 and amount <= 0:
+        raise InvalidRequest("Enter the amount that arrived, which is more than 0.", field="amount")
+    if invoice.balance < 0 and not invoice.balance <= amount < 0:
+        owed = format_money(-invoice.balance, invoice.currency)
+        raise InvalidRequest(f"The buyer is owed {owed}. Enter at most that, with a minus sign.", field="amount")
+    payment = build_payment(invoice, PaymentMethod.BANK_TRANSFER, amount, reference)
+    payment.save(force_insert=True)
+    audit.record(actor, action="operator.payment.transfer_recorded", target=payment, changes=describe_payment(payment))
+
+
+@lock_invoices()
+def write_off(*, actor: Actor, invoice_id: UUID, reason: str) -> None:
+    """Give up an invoice's whole balance. Raises `Conflict`."""
+    invoice = _get_unsettled(invoice_id)
+    payment = build_payment(invoice, PaymentMethod.WRITE_OFF, invoice.balance, reason)
+    payment.save(force_insert=True)
+    audit.record(actor, action="operator.payment.written_off", target=payment, changes=describe_payment(payment))
+
+
+def _get_unsettled(invoice_id: UUID) -> Any:
+    invoice = query_balances().get(pk=invoice_id)
+    if not invoice.balance:
+        raise Conflict(f"{invoice} is settled, so nothing was recorded.")
+    if has_pending_charge(invoice):
+        raise Conflict(f"The card is being charged for {invoice}. Wait for the outcome, which usually takes seconds.")
+    return invoice
