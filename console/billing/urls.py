@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from console.billing import details, invoices
+
+urlpatterns: list[URLPattern] = [
+    path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
+    path("billing-details", details.billing_details, name="billing_details"),
+]
