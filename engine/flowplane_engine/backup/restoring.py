@@ -21,6 +21,7 @@ from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import Replay
 from flowplane_engine.node.snapshots import SnapshotDamaged, read_snapshot
+from flowplane_engine.node.usage import count_started, write_inherited
 from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.records import StoredBatch
     from flowplane_engine.node.settings import Settings
+    from flowplane_engine.node.usage import HourlyCounts
     from flowplane_engine.node.versions import DataVersions
 
 logger = logging.getLogger(__name__)
@@ -96,9 +98,12 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     layout = settings.layout
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
-    states = {} if joins and not _is_fetched(versions, requested) else await _load(versions, settings, requested)
+    is_copied = joins and not _is_fetched(versions, requested)
+    states, started = ({}, None) if is_copied else await _load(versions, settings, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
+    if started is not None:
+        write_inherited(folder.path, requested.timeline, started)
     folder.raise_format(max((state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.content)
@@ -116,7 +121,10 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
 
 
-async def _load(versions: DataVersions, settings: Settings, requested: Origin) -> dict[int, SavedState]:
+async def _load(
+    versions: DataVersions, settings: Settings, requested: Origin
+) -> tuple[dict[int, SavedState], HourlyCounts]:
+    """Return the backup's partitions and its started instances."""
     try:
         await fetch(versions, settings, requested)
         replays = _read(versions.fetched)
@@ -128,12 +136,13 @@ async def _load(versions: DataVersions, settings: Settings, requested: Origin) -
         ) from None
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     lowest = int(settings.layout.is_cluster)
-    return {
+    states = {
         partition: SavedState(
             max(replay.position, lowest), replay.engine.snapshot(), replay.engine.state.now, replay.engine.state.format
         )
         for partition, replay in replays.items()
     }
+    return states, count_started(replay.engine.state for replay in replays.values())
 
 
 def _read(folder: Path) -> dict[int, Replay]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
@@ -10,6 +9,7 @@ from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management import NOT_READY, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
+from flowplane_engine.node.usage import count_started
 from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
@@ -30,6 +30,8 @@ class NodeStatus:
         self._versions = versions
         self._archiver = archiver
         self._view = view
+        # Read once: a node keeps serving after its files have been deleted, but never changes its timeline.
+        self._timeline = {"epoch": versions.current.timeline, "instances_inherited": versions.inherited_usage}
 
     @property
     def routes(self) -> Routes:
@@ -87,9 +89,7 @@ class NodeStatus:
     async def _get_usage(self, _: Query) -> HttpResponse:
         if not self._node.is_ready:
             return NOT_READY
-        counts: Counter[int] = Counter()
-        for replica in self._node.replicas.values():
-            counts.update(replica.state.started_by_hour)
+        counts = count_started(replica.state for replica in self._node.replicas.values())
         leading = [replica.partition for replica in self._node.replicas.values() if replica.partition.is_leading]
         try:
             # Reported counts are billed, so they must survive a crash. A follower has only what is on disk.
@@ -97,7 +97,7 @@ class NodeStatus:
                 await partition.wait_for_disk()
         except Unavailable:
             return NOT_READY
-        return json_response({"instances_started": sorted(counts.items())})
+        return json_response({"instances_started": counts, **self._timeline})
 
     async def _get_metrics(self, _: Query) -> HttpResponse:
         # Only nodes that are scraped pay for the library.

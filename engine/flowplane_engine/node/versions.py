@@ -19,10 +19,11 @@ from flowplane_engine.files import rename_durably, sync, sync_tree, write_durabl
 from flowplane_engine.node.folder import UNPROVEN
 from flowplane_engine.node.layout import LAYOUT_FILE
 from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.node.usage import INHERITED_FILE, HourlyCounts, read_inherited
 
 _ORIGIN: Final = "origin.json"
 # What one version consists of.
-_ENTRIES: Final = (_ORIGIN, LAYOUT_FILE, "format", "position", "log", "snapshots", UNPROVEN)
+_ENTRIES: Final = (_ORIGIN, LAYOUT_FILE, "format", "position", "log", "snapshots", UNPROVEN, INHERITED_FILE)
 # Data of this release needs no `origin.json` until it is restored or upgraded.
 _FIRST_RELEASE: Final = "1.0.0"
 
@@ -100,6 +101,11 @@ class DataVersions:
     def current(self) -> Origin:
         """The origin of the current data."""
         return Origin.read(self._path)
+
+    @property
+    def inherited_usage(self) -> HourlyCounts | None:
+        """The started instances that the current data got from its backup, or None if they are unknown."""
+        return read_inherited(self._path, self.current.timeline)
 
     @property
     def is_empty(self) -> bool:

@@ -82,6 +82,33 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
     assert node.fail_to_start()[0] == 12
 
 
+def test_usage_names_its_timeline_and_what_that_has_inherited(node, prefix):
+    def read_usage():
+        usage = json.loads(node.request("/usage")[1])
+        return usage["epoch"], node.instances_started(), sum(count for _, count in usage["instances_inherited"])
+
+    node.create()
+    back_up(node)
+    node.create()
+
+    restart(node, *prefix.restoring(1))
+    node.create()
+    node.create()
+    node.kill()
+    node.start()
+    assert read_usage() == (1, 3, 1)
+
+    restart(node, "--data-epoch", "0")
+    assert read_usage() == (0, 2, 0)
+    restart(node, *prefix.restoring(1))
+    assert read_usage() == (1, 3, 1)
+
+    # As an earlier release leaves it after a restore of its own.
+    (node.folder / "inherited_usage.json").write_text('{"epoch": 7, "counts": []}')
+    restart(node, *prefix.restoring(1))
+    assert json.loads(node.request("/usage")[1])["instances_inherited"] is None
+
+
 def test_restored_decisions_keep_their_data_format(node, prefix):
     node.deploy(DISCOUNT, DECIDING)
     back_up(node)
