@@ -394,6 +394,8 @@ class Cluster(OwnedByOrganization):
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
     # The last known `ObservedCluster.attention`.
     attention = models.BigIntegerField(default=0, db_default=0, editable=False)
+    # The first reconciliation after this time reads the engine's started instances. None: the next one does.
+    usage_due_at = models.DateTimeField(null=True, blank=True, editable=False)
     observed_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed", db_column="seen_at")
     deleted_at = models.DateTimeField(null=True, blank=True)
 

@@ -303,6 +303,19 @@ class ObservedCluster:
 
 
 @dataclass(frozen=True, slots=True)
+class ObservedUsage:
+    """A cluster's started instances by hour since 1970, as one of its nodes has them.
+
+    Attributes:
+        inherited: the part of `started` that the timeline got from its backup. None if the node does not know it.
+    """
+
+    timeline: int
+    started: Mapping[int, int]
+    inherited: Mapping[int, int] | None
+
+
+@dataclass(frozen=True, slots=True)
 class ClusterRequest:
     """A request to create a cluster. An empty `release` means the channel's default.
 

@@ -11,7 +11,7 @@ from uuid import UUID
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.former import FormerEngines
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +52,9 @@ class ClusterBackend(Protocol):
         An unreachable region raises `Temporary`; the cluster is never reported as absent. Nothing is deleted or
         recreated based on cached state.
         """
+
+    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+        """Ask a node for its cluster's started instances. Return None if it is not running or not ready."""
 
     def prepare(self, release: DesiredRelease) -> None:
         """Start to fetch, verify and unpack a release in this region. `observe` reports the progress."""

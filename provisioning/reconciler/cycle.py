@@ -27,7 +27,7 @@ from provisioning.planner import (
     StopFormerEngine,
     Wait,
 )
-from provisioning.reconciler import delays, observing, results
+from provisioning.reconciler import delays, metering, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.spec import Lifecycle, ObservedCluster
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
@@ -78,6 +78,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
     try:
         backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
         observed = observing.observe(inputs, backend)
+        metering.read_if_due(inputs, backend, observed)
         action = observing.next_action(inputs, observed)
         if action is None:
             return results.converged(inputs, observed)
@@ -106,7 +107,7 @@ def _check_and_act(
         _check_deletion_limit(inputs)
         if action.step not in inputs.attempts.tried_steps:
             services.record_deletion_report(inputs, backend.list_resources(inputs.row.pk))
-    action_result = _act(action, backend, inputs)
+    action_result = _act(action, backend, inputs, observed)
     is_former_done = action_result is ActionResult.COMPLETED and isinstance(action, StopFormerEngine | DeleteFormerData)
     executed = action_result is not ActionResult.NONE
     return ReconcileResult(
@@ -127,7 +128,7 @@ def _maintain_stalled(
     executed = False
     try:
         if is_allowed and not inputs.attempts.is_in_backoff:
-            executed = _act(action, backend, inputs) is not ActionResult.NONE
+            executed = _act(action, backend, inputs, observed) is not ActionResult.NONE
     except Fenced:
         raise
     except (Temporary, Permanent) as error:
@@ -144,9 +145,12 @@ def _maintain_stalled(
     )
 
 
-def _act(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> ActionResult:
+def _act(
+    action: Action, backend: ClusterBackend, inputs: read.ReconcileInput, observed: ObservedCluster
+) -> ActionResult:
     if not isinstance(action, Wait):
         services.record_action()
+    metering.read_before(action, inputs, backend, observed)
     return executor.execute(action, backend, inputs.desired, fencing_token=inputs.row.fencing_token)
 
 

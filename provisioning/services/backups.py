@@ -15,7 +15,7 @@ from provisioning import policy
 from provisioning import selectors as read
 from provisioning.enums import BackupReason, BackupState, OrphanKind
 from provisioning.models import IS_MANAGED, IS_RESTORING, Backup, Cluster, Orphan
-from provisioning.services import orphans
+from provisioning.services import orphans, store_usage
 from provisioning.services.validation import next_backup_number
 from provisioning.spec import is_managed
 from tenants import audit
@@ -47,6 +47,7 @@ def complete_pending(row: Cluster) -> None:
     """
     pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
     pending.update(state=BackupState.COMPLETED, finished_at=Now())
+    store_usage.request_measurement(row.pk, has_archive=bool(row.archive_days))
     completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
     verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
     scheduled = completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)

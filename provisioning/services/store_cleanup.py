@@ -21,7 +21,7 @@ from provisioning.backends.engine.manifests import EPOCH
 from provisioning.conditions import from_json
 from provisioning.enums import OPEN_STATES, BackupState, ConditionType, OperationKind, OrphanKind, OrphanState, is_true
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
-from provisioning.services import deletion_reports, orphans, stale_database
+from provisioning.services import deletion_reports, orphans, stale_database, store_usage
 from provisioning.spec import can_archive
 from tenants.db_time import database_now
 
@@ -178,6 +178,7 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
     else:
         delay = None
     _finish(row, delay, plan.error_message)
+    store_usage.request_measurement(row.pk, has_archive=has_archive)
     if row.deleted_at is None:
         return
     # Otherwise the remaining segments are part of the backups.

@@ -1,5 +1,6 @@
-"""One cluster of three nodes under load, through the REST API. The tests run in order, and the last deletes it."""
+"""One cluster of three nodes under load, through the REST API. The tests run in order, and end with its bill."""
 
+import json
 import shutil
 import signal
 from contextlib import ExitStack
@@ -39,6 +40,20 @@ Size.objects.create(
     slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
 )
 """
+METERED = """
+import json
+from django.db.models import Sum
+from billing.models import InstanceCount, InstanceGap
+counts = InstanceCount.objects.values_list("resource").annotate(Sum("instances"))
+gaps = [str(gap.resource_id) for gap in InstanceGap.objects.all()]
+print(json.dumps([{str(resource): instances for resource, instances in counts}, gaps]))
+"""
+
+
+@pytest.fixture(scope="module")
+def started():
+    """How many instances were started in each cluster, including those that a restore has taken away."""
+    return {}
 
 
 @pytest.fixture(scope="module")
@@ -92,6 +107,16 @@ def await_replacement(cluster, node_id, process):
 
 def await_nodes(engine, nodes):
     wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
+
+
+def count_instances(engine, ledger):
+    """Count by the jobs that wait, because a call that failed may have started its instance too."""
+
+    def count():
+        numbers = retried(engine.list_waiting)
+        return len(numbers) if ledger.acknowledged <= numbers else None
+
+    return wait_for(count, seconds=TIMEOUT_SECONDS, what="The return of all activated jobs")
 
 
 def test_three_nodes_serve_one_address_and_listen_only_on_their_loopback_ports(stack, cluster, engine):
@@ -178,7 +203,9 @@ def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engi
     assert cluster.healthy()["release"] == LATER_RELEASE
 
 
-def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(stack, cluster, engine, ledger, beginning):
+def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(
+    stack, cluster, engine, ledger, beginning, started
+):
     recently, later = mark_time(), ledger.copy()
     later.create(engine, 6)
     cluster.back_up()
@@ -188,11 +215,15 @@ def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(stack, clu
     source = {"from_cluster": cluster.id, "as_of": began_at}
     with running_cluster(stack, cluster.customer, **source, **with_size(size), release=release) as copy:
         first.check(copy.client)
+        copy.client.create(-1, -2)
     later.check(engine)
+    started |= {copy.id: 2, cluster.id: count_instances(engine, later)}
 
     cluster.change("restore-to-time", as_of=recently)
+    before = count_instances(engine, ledger)
     ledger.create(engine, 3)
     ledger.check(engine)
+    started[cluster.id] += count_instances(engine, ledger) - before
     assert not any(node.keeps_previous for node in cluster.folder.nodes())
 
 
@@ -206,3 +237,11 @@ def test_deletion_leaves_nothing(stack, cluster, lifetime):
     assert {path.parent.name for path in (stack.home.region / "local").glob(f"*/{cluster.id}*")} == {"guards"}
     require_free(ports.all)
     await_cleanup(stack, lambda: not any(path.is_file() for path in cluster.stored.rglob("*")))
+
+
+def test_exactly_the_started_instances_are_billed(stack, cluster, started):
+    billed, gaps = json.loads(stack.manage("owner", "shell", "-c", METERED).splitlines()[-1])
+
+    assert cluster.id in started
+    assert {cluster_id: billed.get(cluster_id) for cluster_id in started} == started
+    assert started.keys().isdisjoint(gaps)

@@ -34,7 +34,8 @@ class FakeBucket:
             yield key
 
     def versions(self, prefix: str) -> Iterator[Version]:
-        return (Version(key, modified_at=self.modified_at.get(key)) for key in self.keys(prefix))
+        for key in self.keys(prefix):
+            yield Version(key, modified_at=self.modified_at.get(key), size_bytes=len(self.objects.get(key, b"")))
 
     def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
         self._request()

@@ -23,6 +23,7 @@ from provisioning.spec import (
     Endpoint,
     ObservedCluster,
     ObservedNode,
+    ObservedUsage,
     ReleaseState,
     TaskState,
 )
@@ -58,6 +59,8 @@ class FakeCluster:
     damage: str = ""
     # Node id -> the fault of the log that it reports.
     blocked: dict[int, NodeStatus] = field(default_factory=dict)
+    # By timeline. One that is absent has neither started nor inherited any instances.
+    usage: dict[int, ObservedUsage] = field(default_factory=dict)
 
 
 @dataclass
@@ -164,6 +167,12 @@ class FakeRegion:
         if desired.data.timeline in timelines | previous_timelines or (not timelines and not desired.data.timeline):
             return TaskState.DONE
         return cluster.restored.get(desired.data.timeline, TaskState.ABSENT)
+
+    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+        self._raise("read_usage", self.faults)
+        cluster = self.clusters.get(cluster_id, FakeCluster())
+        node = cluster.nodes.get(node_id, FakeNode())
+        return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
 
     def prepare(self, release: DesiredRelease) -> None:
         self._enter("prepare", 0)

@@ -19,6 +19,7 @@ class Version:
     version_id: str | None = None
     is_delete_marker: bool = False
     modified_at: datetime | None = None
+    size_bytes: int = 0
 
 
 class Bucket(Protocol):

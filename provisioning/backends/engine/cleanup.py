@@ -110,6 +110,16 @@ class StoreFolder:
         """Return whether the store holds nothing of the cluster, not even an old version or a delete marker."""
         return next(self._bucket.versions(self._prefix), None) is None
 
+    def measure_bytes(self, *, without_backups: Collection[int]) -> int:
+        """Return the size of all objects and their old versions, except those in the folders of these backups."""
+        skipped = {str(number) for number in without_backups}
+
+        def is_skipped(version: Version) -> bool:
+            partition, _, rest = version.key.removeprefix(self._prefix).partition("/")
+            return _is_number(partition) and rest.partition("/")[0] in skipped
+
+        return sum(version.size_bytes for version in self._bucket.versions(self._prefix) if not is_skipped(version))
+
     def newest_point_at(self) -> datetime | None:
         """Return the time of the newest restore point, or None if there is none."""
         for day in reversed(self._days()):

@@ -138,7 +138,8 @@ class StoreClient:
         """See `Bucket`."""
         for entry in self._list(prefix, recursive=True, with_versions=self._lists_versions):
             version_id = (entry.version_id or "null") if self._lists_versions else None
-            yield Version(entry.object_name or "", version_id, entry.is_delete_marker, entry.last_modified)
+            key, size_bytes = entry.object_name or "", entry.size or 0
+            yield Version(key, version_id, entry.is_delete_marker, entry.last_modified, size_bytes)
 
     def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
         """See `Bucket`."""

@@ -18,6 +18,7 @@ from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, load_authority
+from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts
@@ -48,6 +49,7 @@ from provisioning.backends.kubernetes.names import (
     MANIFEST,
     REMOVING,
     namespace_of,
+    pod_of,
 )
 from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.node_client import PodProxyClient
@@ -59,7 +61,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, ObservedUsage
 
 
 class KubernetesBackend:
@@ -88,6 +90,16 @@ class KubernetesBackend:
             Permanent: a namespace has the cluster's name but does not belong to it.
         """
         return self._observer.observe(desired)
+
+    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+        """See `ClusterBackend`. Takes one request, and two for a release before 1.5.0."""
+        namespace = namespace_of(cluster_id)
+
+        def find_timeline() -> int | None:
+            pod = self._api.get(POD, namespace, pod_of(node_id))
+            return None if pod is None else Pod(pod).timeline
+
+        return read_usage(PodProxyClient(self._api, namespace, node_id), find_timeline)
 
     def check_configuration(self) -> list[str]:
         """Return warnings about the region's values; raise `Permanent` if no engine could start with them."""

@@ -43,6 +43,12 @@ class Pod:
     def release(self) -> str:
         return annotations_in(self.raw).get(RELEASE, "")
 
+    @property
+    def timeline(self) -> int | None:
+        """The timeline that it was started on, or None if its annotation is not a number."""
+        text = annotations_in(self.raw).get(TIMELINE, "0")
+        return int(text) if text.isdecimal() else None
+
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the pod was started with this timeline and source backup."""
         annotations = annotations_in(self.raw)

@@ -14,6 +14,7 @@ from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
@@ -26,7 +27,15 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.watch import LocalWatch
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ReleaseState, TaskState
+from provisioning.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredRelease,
+    ObservedCluster,
+    ObservedUsage,
+    ReleaseState,
+    TaskState,
+)
 
 
 class LocalBackend:
@@ -53,6 +62,12 @@ class LocalBackend:
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
         )
+
+    @translate_os_errors()
+    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+        """See `ClusterBackend`."""
+        folder = self._region.cluster(cluster_id).node(node_id)
+        return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
 
     def prepare(self, release: DesiredRelease) -> None:
         """See `ClusterBackend`. There is nothing to prepare: setup installs the engine releases.

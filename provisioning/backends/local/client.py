@@ -13,7 +13,8 @@ from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.node import Node
 from provisioning.backends.local.layout import NodeFolder
 
-MAX_RESPONSE_BYTES = 64 * 1024
+# The longest response is the usage, with two lists of up to 10,000 hours.
+MAX_RESPONSE_BYTES = 1024 * 1024
 
 
 def node_of(folder: NodeFolder) -> Node:

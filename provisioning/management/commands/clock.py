@@ -13,6 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
+from billing.services import backup_storage, folding
 from common import pulse
 from provisioning.periodic import (
     DuePoller,
@@ -22,7 +23,7 @@ from provisioning.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import alert_mails, schedules, store_cleanup
+from provisioning.services import alert_mails, schedules, stale_database, store_cleanup, store_usage
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
@@ -39,6 +40,8 @@ STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
+STORE_USAGE_EVERY_SECONDS = 30.0
+FOLDING_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
@@ -62,6 +65,8 @@ class Command(BaseCommand):
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
+            (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
+            (FOLDING_EVERY_SECONDS, BackgroundTask(folding.fold_final_periods, is_due=_may_fold)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
@@ -103,6 +108,10 @@ class BackgroundTask:
             _run_task(self._task)
         finally:
             connection.close()
+
+
+def _may_fold() -> bool:
+    return folding.has_due() and not stale_database.is_stale()
 
 
 def _run_task(task: Callable[[], object]) -> None:

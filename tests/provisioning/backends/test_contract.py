@@ -18,6 +18,7 @@ import pytest
 from embedded.http_client import wait_for
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import RestorePoint
+from provisioning.backends.engine.cleanup import StoreFolder
 from provisioning.backends.engine.node import DAMAGE_MESSAGE
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
@@ -312,6 +313,28 @@ def test_a_backup_is_restored_in_place_and_rolled_back(harness: Harness, cluster
 
     assert not reconcile_fully(harness, cluster).keeps_previous
     assert waiting(harness, cluster) == latest
+
+
+def test_usage_tells_new_instances_from_inherited_ones(harness: Harness, cluster: DesiredCluster) -> None:
+    def read_usage() -> tuple[int, int, int] | None:
+        usage = with_retries(harness.backend.read_usage, cluster.cluster_id, 0)
+        if usage is None:
+            return None
+        assert usage.inherited is not None
+        return usage.timeline, sum(usage.started.values()), sum(usage.inherited.values())
+
+    fill(harness, cluster)
+    restored = replace(cluster, data=DesiredData(1, back_up(harness, cluster, 1)))
+    assert read_usage() == (0, 2, 0)
+    assert StoreFolder(harness.backend.bucket(), cluster.cluster_id).measure_bytes(without_backups=()) > 0
+
+    reconcile_fully(harness, restored)
+    with client(harness, restored) as engine:
+        engine.create(3)
+    assert read_usage() == (1, 3, 2)
+
+    suspend(harness, restored)
+    assert read_usage() is None
 
 
 def test_an_engine_that_archives_can_be_restored_to_a_time(harness: Harness) -> None:

@@ -1,0 +1,81 @@
+"""Read an engine's started instances during reconciliations that happen anyway.
+
+A reading that fails holds up nothing. The engine keeps its counts, and billing shows the time as a gap meanwhile.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from datetime import timedelta
+from itertools import islice
+
+from billing.pricing.counts import Reading
+from billing.pricing.periods import Period
+from billing.services.readings import record_reading
+from common.errors import Permanent, Temporary
+from provisioning import conditions
+from provisioning import selectors as read
+from provisioning.backends.base import ClusterBackend
+from provisioning.enums import ConditionType, is_true
+from provisioning.models import Cluster
+from provisioning.planner import Action, RemoveCluster, StopEngine
+from provisioning.spec import ObservedCluster
+
+logger = logging.getLogger(__package__)
+
+# The time to the next reading, after one with new instances and after one without.
+BUSY_INTERVAL = timedelta(minutes=5)
+IDLE_INTERVAL = timedelta(hours=1)
+# The timeouts of more nodes could outlast the lease.
+MAX_NODES = 3
+
+
+def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> None:
+    """Read an available engine if its interval has passed, or if it has just become available."""
+    row, now = inputs.row, inputs.now
+    if row.drill_of_id is not None or not observed.available:
+        return
+    # It may be on a new timeline, and not every node knows what that has inherited.
+    is_first = row.usage_due_at is None or not is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE)
+    # A later time than any interval allows means that the clock has gone back.
+    if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
+        return
+    readings = list(islice(_ask_nodes(inputs, backend, observed), MAX_NODES if is_first else 1))
+    interval = BUSY_INTERVAL if _record(inputs, readings, is_before_stop=False) or is_first else IDLE_INTERVAL
+    due_at = min(now + interval, Period.at(now).until) if readings else None
+    if due_at != row.usage_due_at:
+        Cluster.objects.filter(pk=row.pk).update(usage_due_at=due_at)
+
+
+def read_before(
+    action: Action, inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster
+) -> None:
+    """Read an engine that this action stops or removes, because its counts may never be served again."""
+    running = {node.node_id for node in observed.nodes if node.running}
+    is_last = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and running <= set(action.node_ids))
+    if is_last and inputs.row.drill_of_id is None:
+        # From several nodes, because a follower may lag.
+        _record(inputs, list(_ask_nodes(inputs, backend, observed)), is_before_stop=True)
+
+
+def _ask_nodes(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> Iterator[Reading]:
+    """Yield the readings of the nodes that respond, the healthy ones first."""
+    nodes = sorted((node for node in observed.nodes if node.responds), key=lambda node: not node.healthy)
+    for node in nodes[:MAX_NODES]:
+        try:
+            usage = backend.read_usage(inputs.row.pk, node.node_id)
+        except (Temporary, Permanent) as error:
+            logger.warning("reading the usage failed: %s", error.message, extra={"cluster_id": inputs.row.pk})
+            return
+        # A node that was replaced during the request may have answered for another timeline.
+        if usage is not None and node.has_desired_data == (usage.timeline == inputs.desired.data.timeline):
+            yield Reading(usage.timeline, usage.started, usage.inherited)
+
+
+def _record(inputs: read.ReconcileInput, readings: list[Reading], *, is_before_stop: bool) -> int:
+    """Record the readings, first those that know what their timeline has inherited. Return the new instances."""
+    return sum(
+        record_reading(resource_id=inputs.row.pk, reading=reading, read_at=inputs.now, is_before_stop=is_before_stop)
+        for reading in sorted(readings, key=lambda reading: reading.inherited is None)
+    )

@@ -1,0 +1,43 @@
+"""Meter what each cluster's folder in the backup store holds. A folder is listed only after it may have changed."""
+
+from __future__ import annotations
+
+import logging
+from datetime import timedelta
+from uuid import UUID
+
+from billing.services import backup_storage
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.backends.engine.cleanup import StoreFolder
+from provisioning.models import IS_MANAGED, Backup, Region
+
+logger = logging.getLogger(__name__)
+
+# A log archive changes every minute, and listing it may take a hundred requests.
+ARCHIVE_INTERVAL = timedelta(hours=6)
+
+
+def request_measurement(cluster_id: UUID, *, has_archive: bool) -> None:
+    """Have a cluster's folder measured, because it may have changed."""
+    backup_storage.request_measurement(resource_id=cluster_id, within=ARCHIVE_INTERVAL if has_archive else timedelta())
+
+
+def measure_due_folders() -> None:
+    """Measure folders until none is due, or the store fails. This may take minutes."""
+    while resource := backup_storage.claim_due():
+        try:
+            stored_bytes = _measure_bytes(resource.pk, Region.objects.get(pk=resource.region))
+        except Temporary as error:
+            logger.warning("measuring the store failed for cluster %s: %s", resource.pk, error.message)
+            return
+        backup_storage.record_measurement(claimed=resource, stored_bytes=stored_bytes)
+
+
+def _measure_bytes(cluster_id: UUID, region: Region) -> int:
+    try:
+        bucket = executor.backend_of(region.slug, region.backend).bucket()
+    except Permanent:  # the region has no store
+        return 0
+    former = Backup.objects.filter(cluster=cluster_id).exclude(IS_MANAGED).values_list("number", flat=True)
+    return StoreFolder(bucket, cluster_id).measure_bytes(without_backups=list(former))
