@@ -14,7 +14,10 @@ from typing import Any
 
 import psycopg
 
+from bench.seed_billing import fill, forget_run
+from embedded.database import superuser_address
 from embedded.errors import SetupError
+from embedded.home import Home
 from embedded.setup import CHECKOUT
 from embedded.supervision import SKIP_CHECKS
 
@@ -33,11 +36,7 @@ FROM (
     ) AS own
 ) AS invoices
 """
-# The run that has written invoices, and has not committed them.
-_FIND_WRITER = """
-SELECT application_name FROM pg_locks JOIN pg_stat_activity USING (pid)
-WHERE relation = 'billing_invoice'::regclass AND mode = 'RowExclusiveLock' AND application_name LIKE 'run-%'
-"""
+_LAST_TABLE = "billing_unannouncedinvoice"
 
 
 @dataclass(frozen=True)
@@ -52,26 +51,29 @@ class RunResult:
     cpu_seconds: float
 
 
-def run_undisturbed(database: Connection, environment: Mapping[str, str]) -> RunResult:
-    """Run the command once. `database` is a superuser's connection in autocommit mode."""
-    return _run(database, environment, runs=1, kill_after=None)
+def compare_runs(home: Home, environment: Mapping[str, str], *, organizations: int) -> tuple[RunResult, RunResult]:
+    """Seed the bench's database. Return the result of one run, and of three runs on the same usage with a kill."""
+    with psycopg.connect(superuser_address(home), dbname="flowplane", autocommit=True) as database:
+        fill(database, organizations)
+        alone = _run(database, environment, is_disturbed=False)
+        forget_run(database)
+        return alone, _run(database, environment, is_disturbed=True)
 
 
-def run_with_kill(database: Connection, environment: Mapping[str, str], *, kill_after: int) -> RunResult:
-    """Start three runs, and kill one in the middle of a transaction once `kill_after` invoices are drafted."""
-    return _run(database, environment, runs=3, kill_after=kill_after)
-
-
-def _run(database: Connection, environment: Mapping[str, str], *, runs: int, kill_after: int | None) -> RunResult:
+def _run(database: Connection, environment: Mapping[str, str], *, is_disturbed: bool) -> RunResult:
+    expected_codes = [-signal.SIGKILL, 0, 0] if is_disturbed else [0]
+    names = [f"run-{index}" for index in range(len(expected_codes))]
     started, before = time.monotonic(), os.times()
-    with ExitStack() as stack:
-        children = {f"run-{index}": stack.enter_context(_start(environment, f"run-{index}")) for index in range(runs)}
-        if kill_after is not None:
-            _kill_writer(database, children, kill_after)
+    with ExitStack() as running, database.transaction():
+        if is_disturbed:
+            # This stops a run at the worst moment: it has numbered its invoices, and has not committed them.
+            database.execute(f"LOCK {_LAST_TABLE} IN SHARE MODE")
+        children = {name: running.enter_context(_start(environment, name)) for name in names}
+        if is_disturbed:
+            _kill_blocked(database, children)
     seconds, after = time.monotonic() - started, os.times()
-    codes = sorted(child.returncode for child in children.values())
-    if codes != ([0] * runs if kill_after is None else [-signal.SIGKILL, *[0] * (runs - 1)]):
-        raise SetupError(f"The invoice runs ended with the unexpected exit codes {codes}.")
+    if (codes := sorted(child.returncode for child in children.values())) != expected_codes:
+        raise SetupError(f"The invoice runs ended with the exit codes {codes}.")
     cpu_seconds = after.children_user + after.children_system - before.children_user - before.children_system
     ((invoices, in_sequence, lines, digest),) = database.execute(_SUMMARY)
     return RunResult(invoices, in_sequence, lines, digest, seconds, cpu_seconds)
@@ -83,10 +85,12 @@ def _start(environment: Mapping[str, str], name: str) -> subprocess.Popen[bytes]
     return subprocess.Popen(argv, cwd=CHECKOUT, env=variables, stdout=subprocess.DEVNULL)
 
 
-def _kill_writer(database: Connection, children: Mapping[str, subprocess.Popen[bytes]], kill_after: int) -> None:
+def _kill_blocked(database: Connection, children: Mapping[str, subprocess.Popen[bytes]]) -> None:
+    waiting = "SELECT pid FROM pg_locks WHERE relation = %s::regclass AND NOT granted"
     while any(child.poll() is None for child in children.values()):
-        is_time = database.execute("SELECT 1 FROM billing_invoice OFFSET %s LIMIT 1", [kill_after - 1]).fetchone()
-        if is_time and (writer := database.execute(_FIND_WRITER).fetchone()):
-            children[str(writer[0])].kill()
+        if backend := database.execute(waiting, [_LAST_TABLE]).fetchone():
+            ((name,),) = database.execute("SELECT application_name FROM pg_stat_activity WHERE pid = %s", backend)
+            children[name].kill()
+            children[name].wait()
             return
-        time.sleep(0.02)
+        time.sleep(0.05)

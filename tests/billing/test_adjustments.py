@@ -22,7 +22,7 @@ from tests.billing.invoice_rows import (
     make_taxing_seller,
     make_usage,
 )
-from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource
+from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource
 
 pytestmark = pytest.mark.django_db
 
@@ -81,8 +81,7 @@ def test_late_instances_get_the_terms_of_their_hour_with_its_discount_and_minimu
     prices = [("instances", "", 0, 1, 1)]
     make_price_book(prices=prices, discount_percent=10)
     make_price_book(prices=prices, version=2, valid_from=changed_at, commitment=100_000)
-    acorn.created_at = NOVEMBER.since
-    acorn.save()
+    backdate(acorn, NOVEMBER.since)
     orders = make_resource(acorn)
     invoice_month(NOVEMBER)
     count_late(orders, 1_000, FINAL_AT, hour=changed_at - timedelta(hours=1))

@@ -82,10 +82,10 @@ def test_missed_months_are_numbered_oldest_first_across_batches(used, settings, 
 def test_there_is_no_invoice_without_prices_without_usage_or_in_a_trial(acorn, birch):
     make_price_book("team")
     make_usage(acorn)
-    Subscription.objects.create(organization=birch, plan_id="team")
+    Subscription.objects.create(organization=birch, plan_id="team", created_at=NOVEMBER.since)
     trying = make_organization()
     make_usage(trying)
-    Subscription.objects.create(organization=trying, plan_id="team", trial_until=FINAL_AT)
+    Subscription.objects.create(organization=trying, plan_id="team", created_at=NOVEMBER.since, trial_until=FINAL_AT)
     assert run_invoices(now=DRAFTED_AT) == (0, 0)
     assert ClosedPeriod.objects.get().final_at == DRAFTED_AT
 

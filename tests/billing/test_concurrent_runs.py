@@ -1,0 +1,18 @@
+"""A small version of `make bench-billing`, with real processes."""
+
+import os
+
+from django.conf import settings
+
+from bench.billing_run import compare_runs
+from billing.services.invoices import BATCH
+from embedded.home import Home, locate
+
+
+def test_three_runs_with_a_kill_write_the_same_invoices_as_one(django_db_setup):
+    home, count = Home(settings.HOME_DIR.parent, locate().cache), BATCH + 20
+    address = os.environ["FLOWPLANE_DATABASE_URL"].replace("flowplane_app", "flowplane_system")
+    alone, killed = compare_runs(home, {**os.environ, "FLOWPLANE_DATABASE_URL": address}, organizations=count)
+    assert (killed.invoices, killed.in_sequence) == (count, count)
+    assert killed.lines > 5 * count
+    assert killed.digest == alone.digest
