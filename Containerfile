@@ -9,7 +9,10 @@ FROM debian:${SUITE}-slim AS system
 # Flowplane's own backups need pg_dump and pg_restore. For a newer server, the chart has backup.postgresImage.
 # The worker cannot start without time zones, not even in UTC.
 ARG PACKAGES="ca-certificates postgresql-client python-is-python3 python3 tzdata"
-RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} && rm -rf /var/lib/apt/lists/*
+# Invoices as PDF need Pango, and fonts for the scripts of customers' names.
+ARG PDF_PACKAGES="fonts-dejavu-core fonts-liberation fonts-wqy-microhei libharfbuzz-subset0 libpangoft2-1.0-0"
+RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} ${PDF_PACKAGES} \
+    && rm -rf /var/lib/apt/lists/*
 
 # Helm renders the engines' chart. Go verifies every module with its checksum database; Helm's own hash is also pinned.
 FROM golang:1.26-${SUITE} AS helm

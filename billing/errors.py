@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from common.errors import Conflict, EntitlementExceeded
+from common.errors import Conflict, ControlPlaneError, EntitlementExceeded, NotFound
 
 
 class LimitReached(EntitlementExceeded):
@@ -13,6 +13,18 @@ class InvoiceFinal(Conflict):
     """The action needs a draft."""
 
     code = "invoice_final"
+
+
+class NoElectronicInvoice(NotFound):
+    """EN 16931 cannot express this invoice, or it is still a draft."""
+
+    code = "no_electronic_invoice"
+
+
+class PdfUnavailable(ControlPlaneError):
+    """This server cannot write PDFs until an operator acts."""
+
+    code = "pdf_unavailable"
 
 
 class NumbersHeld(Conflict):

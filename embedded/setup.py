@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import compileall
+import ctypes.util
 import os
 import shutil
 import subprocess
@@ -38,6 +39,18 @@ class Tool:
     packages: tuple[str, ...]
     why: str
 
+    def is_installed(self) -> bool:
+        """Return whether the machine has it."""
+        return shutil.which(self.program) is not None
+
+
+class SharedLibrary(Tool):
+    """A library that no wheel carries. `program` is its name for the linker."""
+
+    def is_installed(self) -> bool:
+        """Return whether the linker finds it."""
+        return ctypes.util.find_library(self.program) is not None
+
 
 NPM = Tool("npm", ("nodejs", "npm"), "fetches the console's front-end files")
 CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the console in the tests")
@@ -48,7 +61,12 @@ FAULT_TOOLS = (
     Tool("/usr/sbin/nft", ("nftables",), "partitions that network"),
     Tool("strace", ("strace",), "slows a disk down in those tests"),
 )
-DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS)
+PDF_LIBRARIES = (
+    SharedLibrary("pangoft2-1.0", ("libpangoft2-1.0-0", "fonts-liberation"), "sets the text of invoices"),
+    SharedLibrary("harfbuzz-subset", ("libharfbuzz-subset0",), "embeds their fonts"),
+)
+MAVEN = Tool("mvn", ("maven",), "fetches the validator of invoices, and brings the Java that runs it")
+DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES, MAVEN)
 TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
 
 
@@ -79,6 +97,9 @@ def set_up(purpose: str) -> None:
     with file_lock(CHECKOUT / "requirements"):
         python = find_python()
         provide_tools(TOOLS[purpose], python)
+        # The demo lacks only its PDFs without these, so nobody else is asked to install them.
+        if can_install_packages():
+            provide_tools(PDF_LIBRARIES, python)
         provide_virtual_environment(python)
         install_requirements(purpose)
         install_front_end()
@@ -116,20 +137,25 @@ def provide_tools(tools: Sequence[Tool], python: Path) -> None:
     Raises:
         SetupError: lists the packages to install manually, or quotes apt-get's error.
     """
-    missing = [tool for tool in tools if shutil.which(tool.program) is None]
+    missing = [tool for tool in tools if not tool.is_installed()]
     packages = [package for tool in missing for package in tool.packages]
     if not VENV.exists() and not can_create_virtual_environments(python):
         packages.append("python3-venv")
     if not packages:
         return
-    if os.geteuid() != 0 or shutil.which("apt-get") is None:
+    if not can_install_packages():
         reasons = "; ".join(f"{tool.program} {tool.why}" for tool in missing)
         raise SetupError(f"Please install {' '.join(packages)} and try again ({reasons or 'to install wheels'}).")
     print(f"Installing from Debian: {' '.join(packages)}", file=sys.stderr)
     install_packages(packages)
-    still_missing = [tool.program for tool in tools if shutil.which(tool.program) is None]
+    still_missing = [tool.program for tool in tools if not tool.is_installed()]
     if still_missing:
-        raise SetupError(f"After installing {' '.join(packages)}, {' '.join(still_missing)} is still not on the PATH.")
+        raise SetupError(f"After installing {' '.join(packages)}, {' '.join(still_missing)} is still missing.")
+
+
+def can_install_packages() -> bool:
+    """Return whether this user can install from Debian."""
+    return os.geteuid() == 0 and shutil.which("apt-get") is not None
 
 
 def can_create_virtual_environments(python: Path) -> bool:

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import accounts, invoices
+from billing.api import accounts, downloads, invoices
 
 urlpatterns: list[URLPattern] = [
     path("invoices", invoices.InvoicesView.as_view()),
     path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
     path("account", accounts.AccountView.as_view()),
+    path("invoices/<uuid:invoice_id>/pdf", downloads.InvoicePdfView.as_view()),
+    path("invoices/<uuid:invoice_id>/xml", downloads.InvoiceXmlView.as_view()),
+    path("usage/export.csv", downloads.UsageCsvView.as_view()),
+    path("usage/focus.csv", downloads.UsageFocusView.as_view()),
 ]

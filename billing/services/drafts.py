@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import asdict
 from datetime import datetime
-from typing import Any
 from uuid import UUID, uuid5
 
 from billing.enums import ChargeKind, InvoiceKind
-from billing.models import Invoice, InvoiceLine, Resource
-from billing.pricing.descriptions import describe_charge
+from billing.models import Invoice, InvoiceLine
 from billing.pricing.periods import Period
-from billing.pricing.rating import Charge
 from billing.pricing.tax import choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller
+from billing.selectors.lines import build_lines
 from billing.selectors.statements import MonthlyStatement, compute_statements
 
 
@@ -42,15 +40,7 @@ def write_drafts(
     ]
     set_parties_and_tax(drafts)
     Invoice.objects.bulk_create(drafts)
-    rows = Resource.objects.filter(organization_id__in=[draft.organization_id for draft in drafts])
-    resources = {
-        key: {"name": name, "region": region} for key, name, region in rows.values_list("pk", "name", "region")
-    }
-    InvoiceLine.objects.bulk_create(
-        _build_line(draft, position, charge, resources)
-        for draft in drafts
-        for position, charge in enumerate(statements[draft.organization_id].charges, 1)
-    )
+    InvoiceLine.objects.bulk_create(build_lines(drafts, statements))
     return drafts
 
 
@@ -69,29 +59,3 @@ def _needs_invoice(statement: MonthlyStatement) -> bool:
     return statement.net > 0 or any(
         charge.amount for charge in statement.charges if charge.kind is ChargeKind.ADJUSTMENT
     )
-
-
-def _build_line(draft: Invoice, position: int, charge: Charge, resources: Mapping[UUID, dict[str, Any]]) -> InvoiceLine:
-    line = InvoiceLine(
-        organization_id=draft.organization_id,
-        invoice_id=draft.pk,
-        position=position,
-        kind=charge.kind,
-        description=describe_charge(charge),
-        since=charge.terms.since,
-        until=charge.terms.until,
-        price_book=charge.terms.prices.title if charge.terms.prices else "",
-        meter=charge.meter or "",
-        size=charge.size,
-        quantity=charge.quantity,
-        amount=charge.amount,
-        adjustment_id=charge.adjustment_id,
-        shares=[
-            {"id": str(share.resource_id), "quantity": share.quantity, "amount": share.amount}
-            | resources[share.resource_id]
-            for share in charge.shares
-        ],
-    )
-    if charge.tier:
-        line.above, line.price, line.per = charge.tier.above, charge.tier.price, charge.tier.per
-    return line

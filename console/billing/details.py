@@ -31,7 +31,7 @@ class DetailsForm(forms.Form):
     city = _text_field("City", "address-level2")
     country = forms.ChoiceField(required=False, choices=lambda: [("", "Not stated"), *list_countries().items()])
     vat_id = _text_field("VAT ID", "off", "In the EU, it decides whether you are invoiced as a business.")
-    email = _text_field("E-mail address", "email", "Who answers questions about invoices.")
+    email = _text_field("E-mail address", "email", "Invoices are announced here. If empty, the owner and billing members get the mails.")
     reference = _text_field("Reference", "off", "A cost centre or a purchase order. Every invoice shows it.")
 
 

@@ -1,0 +1,92 @@
+"""An invoice as PDF/A-3b. Only its rows and their dates go into it, so every download has the same bytes."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from datetime import UTC, datetime
+from typing import Any
+
+from django.template.loader import render_to_string
+from stdnum import iban
+
+from billing.documents import pdf_writer
+from billing.documents.download import PDF, Download
+from billing.documents.einvoice import explain_missing_xml, write_xml
+from billing.documents.wording import TAX_NOTES, describe_rule, describe_shares, find_days, name_file
+from billing.enums import Meter, TaxCategory
+from billing.errors import PdfUnavailable
+from billing.models import Invoice, InvoiceLine
+from billing.pricing.descriptions import describe_quantity
+from billing.pricing.money import format_money
+from billing.pricing.parties import list_countries
+from billing.pricing.periods import start_of
+from billing.pricing.tax import Party, TaxRule
+from common.errors import Temporary
+
+# The database ends a request's transaction after 30 idle seconds.
+_TIMEOUT_SECONDS = 25
+
+
+def write_pdf(invoice: Invoice) -> Download:
+    """Return the PDF, with the XML inside if there is one. Raises `PdfUnavailable` or `Temporary`."""
+    created_at = start_of(invoice.issued_on) if invoice.issued_on else invoice.created_at.astimezone(UTC)
+    html = render_to_string("billing/documents/invoice.html", _describe_invoice(invoice, created_at))
+    xml = "" if explain_missing_xml(invoice) else write_xml(invoice).content.decode()
+    return Download(name_file(invoice, "pdf"), PDF, convert_html(html, xml, created_at))
+
+
+def convert_html(html: str, xml: str, created_at: datetime) -> bytes:
+    """Run `pdf_writer`, and return its PDF."""
+    request = json.dumps({"html": html, "xml": xml, "created_at": created_at.isoformat()}).encode()
+    # -P keeps the modules beside the program from hiding those of libraries.
+    command = [sys.executable, "-P", pdf_writer.__file__]
+    try:
+        result = subprocess.run(command, input=request, capture_output=True, timeout=_TIMEOUT_SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        raise Temporary("The PDF took too long to make. Try again in a minute.", retry_after_seconds=60) from None
+    if result.returncode:
+        is_missing = result.returncode == pdf_writer.LIBRARY_MISSING
+        cause = "This server lacks the library Pango" if is_missing else "The program that writes PDFs failed"
+        raise PdfUnavailable(
+            f"{cause}, so there is no PDF. Tell an operator. The invoice’s page and its other downloads still work.",
+            internal=result.stderr.decode(errors="replace")[-2000:],
+        )
+    return result.stdout
+
+
+def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
+    seller, buyer = Party(**invoice.seller), Party(**invoice.buyer)
+    category = TaxCategory(invoice.tax_category)
+    amounts = {"net": invoice.net, "tax": invoice.tax, "total": invoice.total}
+    return {
+        "invoice": invoice,
+        "title": f"{invoice.get_kind_display()} {invoice.number}" if invoice.is_final else "Draft invoice",
+        "created_at": created_at.isoformat(timespec="seconds"),
+        "seller": seller,
+        "buyer": buyer,
+        "parties": [("From", seller.name, _list_details(seller)), ("To", buyer.name, _list_details(buyer))],
+        "lines": [_describe_line(line, invoice) for line in invoice.lines.all()],
+        "tax_rule": TaxRule(category, invoice.tax_percent) if category is TaxCategory.STANDARD else None,
+        "tax_note": TAX_NOTES[category],
+        "iban": iban.format(seller.iban),
+        **{name: format_money(amount, invoice.currency) for name, amount in amounts.items()},
+    }
+
+
+def _list_details(party: Party) -> list[str]:
+    place, country = f"{party.postcode} {party.city}".strip(), list_countries().get(party.country, party.country)
+    return list(filter(None, (party.street, place, country, party.vat_id and f"VAT ID {party.vat_id}", party.email)))
+
+
+def _describe_line(line: InvoiceLine, invoice: Invoice) -> dict[str, Any]:
+    is_whole_month = (line.since, line.until) == (invoice.period.since, invoice.period.until)
+    return {
+        "row": line,
+        "days": None if is_whole_month else find_days(line),
+        "rule": describe_rule(line, invoice.currency),
+        "quantity": describe_quantity(Meter(line.meter), line.quantity) if line.meter else "",
+        "amount": format_money(line.amount, invoice.currency),
+        "shares": describe_shares(line, invoice.currency),
+    }

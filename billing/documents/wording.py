@@ -1,0 +1,53 @@
+"""What the documents say about a stored invoice, in the same words in each format."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, date, timedelta
+
+from billing.enums import Meter, TaxCategory
+from billing.models import Invoice, InvoiceLine
+from billing.pricing.descriptions import describe_quantity, describe_tier
+from billing.pricing.money import format_money
+
+TAX_NOTES = {
+    TaxCategory.STANDARD: "",
+    TaxCategory.REVERSE_CHARGE: "Reverse charge: the buyer accounts for the VAT (Article 196, Directive 2006/112/EC).",
+    TaxCategory.OUT_OF_SCOPE: "Not subject to VAT.",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ShareText:
+    """A resource's part of a line."""
+
+    name: str
+    quantity: str
+    amount: str
+
+
+def name_file(invoice: Invoice, suffix: str) -> str:
+    """Return a file name such as `INV-000117.pdf`."""
+    return f"{invoice.number or f'draft-{invoice.period}'}.{suffix}"
+
+
+def find_days(line: InvoiceLine) -> tuple[date, date]:
+    """Return the first and the last day that a line covers."""
+    return line.since.astimezone(UTC).date(), (line.until.astimezone(UTC) - timedelta(seconds=1)).date()
+
+
+def describe_rule(line: InvoiceLine, currency: str) -> str:
+    """Return the price rule of a line for usage, and nothing for any other."""
+    return describe_tier(Meter(line.meter), line.tier, currency) if line.tier else ""
+
+
+def describe_shares(line: InvoiceLine, currency: str) -> list[ShareText]:
+    """Return each resource's part, ordered by name."""
+    return [
+        ShareText(
+            share["name"],
+            describe_quantity(Meter(line.meter), share["quantity"]),
+            format_money(share["amount"], currency),
+        )
+        for share in sorted(line.shares, key=lambda share: (share["name"], share["id"]))
+    ]

@@ -1,0 +1,39 @@
+"""Mustang, the reference validator of Factur-X. It checks PDF/A with veraPDF, and the XML by the rules of EN 16931."""
+
+import hashlib
+import re
+import subprocess
+
+from embedded.files import file_lock
+from embedded.home import locate
+from embedded.processes import run
+
+VERSION = "2.26.0"
+SHA256 = "42d7868cb68264874a7b8cab4c3587b03b23ccc7cd72373da917f66758bb9736"
+# Later versions of the plugin also want the jar's parent POM, which is not published.
+COPY = "org.apache.maven.plugins:maven-dependency-plugin:2.10:copy"
+
+
+def provide_jar():
+    """Return the program from the cache. Maven fetches it once."""
+    folder = locate().cache / "mustang"
+    folder.mkdir(parents=True, exist_ok=True)
+    jar = folder / f"Mustang-CLI-{VERSION}.jar"
+
+    def is_intact():
+        return jar.exists() and hashlib.sha256(jar.read_bytes()).hexdigest() == SHA256
+
+    with file_lock(folder):
+        if not is_intact():
+            jar.unlink(missing_ok=True)
+            options = [f"-Dartifact=org.mustangproject:Mustang-CLI:{VERSION}", f"-DoutputDirectory={folder}"]
+            run(["mvn", "--quiet", "--batch-mode", COPY, *options], purpose="Fetching Mustang", cwd=folder)
+            assert is_intact(), f"{jar} does not have the pinned hash"
+    return jar
+
+
+def validate(folder):
+    """Validate all files in the folder with one start of Java."""
+    java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-jar", provide_jar()]
+    action = ["--action", "validateExpectValid", "--directory", folder, "--no-notices", "--disable-file-logging"]
+    return subprocess.run([*java, *action], cwd=folder.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
