@@ -1,25 +1,31 @@
-"""Checks of an organization's usage against its plan."""
+"""Checks of an organization's usage against its limits. The caller holds the lock that keeps the usage accurate."""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from uuid import UUID
 
+from django.db import connection
+
 from billing.errors import LimitReached
-from billing.models import Plan, Subscription
-from billing.plans import FREE
+from billing.plans import FREE, LIMITS, PlanTerms
+
+_SELECT_PLAN = f"""
+SELECT plan.slug, plan.name, {", ".join(f"coalesce(own.{limit}, plan.{limit})" for limit in LIMITS)}
+FROM billing_plan AS plan LEFT JOIN billing_limitexception AS own ON own.organization_id = %(organization)s
+WHERE plan.slug = coalesce((SELECT plan_id FROM billing_subscription WHERE organization_id = %(organization)s), %(free)s)
+"""
 
 
-def plan_of(organization_id: UUID) -> Plan:
-    """Return the organization's plan, or the free plan if it has no subscription. One query."""
-    subscription = Subscription.objects.for_organization(organization_id).select_related("plan").first()
-    return subscription.plan if subscription else Plan.objects.get(slug=FREE.slug)
+def plan_of(organization_id: UUID) -> PlanTerms:
+    """Return the organization's plan, with its exceptions applied. Without a subscription it is free. One query."""
+    with connection.cursor() as cursor:
+        cursor.execute(_SELECT_PLAN, {"organization": organization_id, "free": FREE.slug})
+        return PlanTerms(*cursor.fetchone())
 
 
 def require_below(limit: int, *, used: int, resource: str) -> None:
-    """Raise `LimitReached` unless the limit allows one more resource.
-
-    The caller must hold a lock that keeps `used` accurate until it has inserted its row.
-    """
+    """Raise `LimitReached` unless the limit allows one more resource."""
     if used >= limit:
         raise LimitReached(
             f"Your plan includes {limit} {resource}, and you have reached that limit. Delete one, or request a larger "
@@ -27,3 +33,27 @@ def require_below(limit: int, *, used: int, resource: str) -> None:
             limit=limit,
             used=used,
         )
+
+
+@dataclass(frozen=True, slots=True)
+class Capacity:
+    """How much memory or disk an organization uses, and how much it may use. Without a limit, anything fits."""
+
+    resource: str
+    used_mib: int
+    limit_mib: int | None
+
+    def fits(self, more_mib: int) -> bool:
+        """Return whether there is room. What needs no more always fits, also above a limit that was lowered."""
+        return self.limit_mib is None or more_mib <= max(0, self.limit_mib - self.used_mib)
+
+    def require(self, more_mib: int) -> None:
+        """Raise `LimitReached` unless there is room."""
+        if not self.fits(more_mib):
+            raise LimitReached(
+                f"Your plan includes {self.limit_mib:,} MiB of {self.resource}. You use {self.used_mib:,} MiB, and "
+                f"this needs {more_mib:,} MiB more. Shrink or delete a cluster, or request a larger plan.",
+                limit=self.limit_mib,
+                used=self.used_mib,
+                resource=f"{self.resource}_mib",
+            )

@@ -15,6 +15,8 @@ from urllib.parse import urlsplit
 from cryptography.fernet import Fernet
 from django.core.exceptions import ImproperlyConfigured
 
+from billing.pricing.money import is_currency
+
 PREFIX = "FLOWPLANE_"
 # Stored sessions and credentials depend on every character of these.
 _KEEP_BYTE_ORDER_MARK = (f"{PREFIX}SECRET_KEY_FILE", f"{PREFIX}CREDENTIAL_PEPPER_FILE")
@@ -73,6 +75,10 @@ class Environment:
     def one_of(self, name: str, allowed: tuple[str, ...], default: str | None = None) -> str:
         """Return one of the allowed values."""
         return self._parse(name, default, str, "one of: " + ", ".join(allowed), lambda word: word in allowed)
+
+    def currency(self, name: str, default: str) -> str:
+        """Return an ISO 4217 code, in upper case."""
+        return self._parse(name, default, str.upper, "a currency’s three letters, such as EUR", is_currency)
 
     def port_range(self, name: str, default: str) -> range:
         """Return the inclusive range `FIRST-LAST`."""

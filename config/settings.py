@@ -304,7 +304,7 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
     "path_style": _is_path_style,
 }
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
-BILLING_CURRENCY = env.text("BILLING_CURRENCY", "EUR")
+BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
 # --- Observability ---------------------------------------------------------------------------------------------------

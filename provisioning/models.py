@@ -150,6 +150,16 @@ class Size(models.Model):
     def __str__(self) -> str:
         return self.name
 
+    @property
+    def total_memory_mib(self) -> int:
+        """The memory of all nodes."""
+        return self.nodes * self.memory_mib
+
+    @property
+    def total_disk_mib(self) -> int:
+        """The disk of all nodes."""
+        return self.nodes * self.disk_mib
+
 
 class Release(models.Model):
     """An engine release, the releases that can be upgraded to it, and those that it can be downgraded to."""

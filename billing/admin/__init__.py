@@ -1,5 +1,5 @@
 """The operator site's pages for billing. Importing a module registers its pages."""
 
-from billing.admin import plans
+from billing.admin import coupons, plans
 
-__all__ = ["plans"]
+__all__ = ["coupons", "plans"]

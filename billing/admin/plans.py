@@ -1,4 +1,4 @@
-"""Operator site pages for plans and subscriptions."""
+"""Operator site pages for plans, subscriptions and exceptions to limits."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from django.contrib import admin
 from django.db.models import Model
 from django.http import HttpRequest
 
-from billing.models import Plan, Subscription
-from billing.plans import FREE
+from billing.models import LimitException, Plan, Subscription
+from billing.plans import FREE, LIMITS
 from tenants.admin.base import ChangeForm, OperatorAdmin
 
 
@@ -32,7 +32,7 @@ class PlanForm(ChangeForm):
 class PlanAdmin(OperatorAdmin):
     """Plans and their limits."""
 
-    list_display = ("name", "slug", "max_clusters", "max_members", "max_credentials_per_cluster")
+    list_display = ("name", "slug", *LIMITS)
     ordering = ("max_clusters",)
     form = PlanForm
     may_add = may_change = may_delete = True
@@ -50,7 +50,7 @@ class PlanAdmin(OperatorAdmin):
 class SubscriptionAdmin(OperatorAdmin):
     """An organization without a row here is on the free plan."""
 
-    list_display = ("organization", "plan", "created_at")
+    list_display = ("organization", "plan", "trial_until", "created_at")
     list_filter = ("plan",)
     list_select_related = ("organization", "plan")
     search_fields = ("organization__name",)
@@ -60,3 +60,31 @@ class SubscriptionAdmin(OperatorAdmin):
     def get_readonly_fields(self, request: HttpRequest, obj: Subscription | None = None) -> tuple[str, ...]:
         """Prevent moving a subscription to another organization."""
         return ("organization", "created_at") if obj else ()
+
+
+class LimitExceptionForm(ChangeForm):
+    """Rejects limits that would make an organization unusable."""
+
+    def clean(self) -> None:
+        """Refuse zero members and zero credentials, as for a plan."""
+        super().clean()
+        for name in ("max_members", "max_credentials_per_cluster"):
+            if self.changes(name) and self.value_of(name) == 0:
+                self.refuse(name, "Allow at least 1, or leave it empty for the plan’s limit.")
+
+
+@admin.register(LimitException)
+class LimitExceptionAdmin(OperatorAdmin):
+    """One organization's own limits."""
+
+    list_display = ("organization", *LIMITS)
+    list_select_related = ("organization",)
+    search_fields = ("organization__name",)
+    autocomplete_fields = ("organization",)
+    fieldsets = ((None, {"fields": list_display, "description": "An empty field leaves the plan’s limit in force."}),)
+    form = LimitExceptionForm
+    may_add = may_change = may_delete = True
+
+    def get_readonly_fields(self, request: HttpRequest, obj: LimitException | None = None) -> tuple[str, ...]:
+        """Prevent moving an exception to another organization."""
+        return ("organization",) if obj else ()

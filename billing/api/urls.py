@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from billing.api import prices
+
+urlpatterns: list[URLPattern] = [
+    path("prices", prices.PricesView.as_view()),
+]

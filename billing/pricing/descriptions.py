@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
 from decimal import Decimal
 
 from billing.enums import ChargeKind, Meter
 from billing.pricing.money import format_money
-from billing.pricing.rating import Charge, Tier
+from billing.pricing.rating import Charge, PriceList, Tier
 from billing.pricing.usage import UNITS
 
 METER_TITLES = {
@@ -51,3 +52,44 @@ def describe_tier(meter: Meter, tier: Tier, currency: str) -> str:
     per = unit.name if tier.per == 1 else f"{tier.per:,} {unit.plural}"
     price = f"{format_money(tier.price, currency)} per {per}" if tier.price else "included"
     return f"{price} beyond {tier.above:,} a month" if tier.above else price
+
+
+def describe_coupon(percent_off: int, amount_off: int, currency: str) -> str:
+    """Return what a coupon gives, such as `20 % off`."""
+    return f"{percent_off} % off" if percent_off else f"{format_money(amount_off, currency)} off a month"
+
+
+@dataclass(frozen=True, slots=True)
+class PriceRule:
+    """One row of a price list: the tiers of a meter and size, and their words."""
+
+    meter: Meter
+    size: str
+    tiers: tuple[Tier, ...]
+    title: str
+    text: str
+
+
+def describe_prices(prices: PriceList, currency: str) -> list[PriceRule]:
+    """Return a price list's rows in the order of the meters. Sizes rise in price, and any other size comes last."""
+
+    def rank(key: tuple[Meter, str]) -> tuple[int, bool, float, str]:
+        last = prices.tiers[key][-1]
+        return list(Meter).index(key[0]), not key[1], last.price / last.per, key[1]
+
+    sized = {meter for meter, size in prices.tiers if size}
+    rules = []
+    for meter, size in sorted(prices.tiers, key=rank):
+        tiers = prices.tiers[meter, size]
+        title = f"{METER_TITLES[meter]}, {size or 'any other size'}" if meter in sized else METER_TITLES[meter]
+        rules.append(PriceRule(meter, size, tiers, title, _describe_tiers(meter, tiers, currency)))
+    return rules
+
+
+def _describe_tiers(meter: Meter, tiers: tuple[Tier, ...], currency: str) -> str:
+    """Return all tiers in one phrase, such as `744 hours a month included, then €0.04 per hour`."""
+    words = [describe_tier(meter, tier, currency) for tier in tiers]
+    if len(tiers) > 1 and not tiers[0].price:
+        allowance = describe_quantity(meter, tiers[1].above * UNITS[meter].quantity)
+        words[:2] = f"{allowance} a month included", describe_tier(meter, replace(tiers[1], above=0), currency)
+    return ", then ".join(words)

@@ -7,10 +7,10 @@ from collections.abc import Collection, Mapping
 from datetime import datetime
 from uuid import UUID
 
-from django.db.models import Prefetch, Q
+from django.db.models import Q
 
 from billing.enums import Meter
-from billing.models import PastSubscription, Plan, Price, PriceBook, Redemption, Subscription
+from billing.models import PastSubscription, Plan, PriceBook, Redemption, Subscription
 from billing.plans import FREE
 from billing.pricing.periods import Period
 from billing.pricing.rating import PriceList, RedeemedCoupon, Terms, Tier
@@ -64,17 +64,19 @@ def _load_books(
     )
     rows = rows.select_related("plan", "organization").order_by("-version")
     books: dict[tuple[UUID | None, str], dict[str, list[BookSpan]]] = defaultdict(dict)
-    for row in rows.prefetch_related(Prefetch("prices", Price.objects.order_by("above"))):
-        span = BookSpan(_read_book(row), _to_second(row.valid_from or NEVER), _to_second(row.valid_until or NEVER))
+    for row in rows.prefetch_related("prices"):
+        span = BookSpan(read_book(row), _to_second(row.valid_from or NEVER), _to_second(row.valid_until or NEVER))
         books[row.organization_id, row.currency].setdefault(row.plan_id, []).append(span)
     return books
 
 
-def _read_book(book: PriceBook) -> PriceList:
-    tiers: dict[tuple[Meter, str], tuple[Tier, ...]] = defaultdict(tuple)
-    for price in book.prices.all():
-        tiers[Meter(price.meter), price.size] += (Tier(price.above, price.price, price.per),)
-    return PriceList(book.pk, str(book), dict(tiers), book.monthly_fee, book.commitment, book.discount_percent)
+def read_book(book: PriceBook) -> PriceList:
+    """Return a book's content. What lies below a meter's first price is an allowance."""
+    tiers: dict[tuple[Meter, str], tuple[Tier, ...]] = {}
+    for price in sorted(book.prices.all(), key=lambda price: price.above):
+        key, allowance = (Meter(price.meter), price.size), (Tier(0, 0),) if price.above else ()
+        tiers[key] = (*tiers.get(key, allowance), Tier(price.above, price.price, price.per))
+    return PriceList(book.pk, str(book), tiers, book.monthly_fee, book.commitment, book.discount_percent)
 
 
 def _load_coupons(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[tuple[datetime, RedeemedCoupon]]]:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from console.billing import prices
+
+urlpatterns: list[URLPattern] = [
+    path("billing/prices", prices.prices, name="billing_prices"),
+]

@@ -17,6 +17,7 @@ from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
 from common.errors import ControlPlaneError
+from billing.pricing.money import format_money
 from console import buttons
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
@@ -38,6 +39,7 @@ from console.labels import (
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
+from provisioning.selectors.costs import SizeOffer, SizeOffers
 from provisioning.enums import STEP_TITLES, StepKind, StepState
 from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
@@ -53,6 +55,7 @@ register.filter("audit_sentence", sentence_for)
 register.filter("figures", figures_of)
 register.filter(buttons.leading)
 register.filter("mebibytes", format_mebibytes)
+register.filter("money", format_money)
 register.filter("days", format_days)
 register.simple_tag(buttons.for_operation, name="operation_buttons")
 
@@ -160,6 +163,12 @@ def layout_of(row: Any) -> str:
 
 
 @register.filter
+def offer_for(offers: SizeOffers, size: Any) -> SizeOffer:
+    """Return a size's price, and the limit that it exceeds."""
+    return offers.by_size[size.slug]
+
+
+@register.filter
 def with_links(text: str) -> SafeString:
     """Turn the URLs in plain text into links. E-mail addresses stay text."""
     parts = _URL.split(text)
@@ -168,13 +177,14 @@ def with_links(text: str) -> SafeString:
     )
 
 
-@register.inclusion_tag("console/parts/field.html")
-def field(bound: BoundField) -> dict[str, Any]:
+@register.inclusion_tag("console/parts/field.html", takes_context=True)
+def field(context: template.Context, bound: BoundField) -> dict[str, Any]:
     """Render a form field with its label, hint and errors, associated for screen readers."""
     widget = bound.field.widget
     options = bound if isinstance(widget, forms.RadioSelect) else ()
     return {
         "bound": bound,
+        "offers": context.get("size_offers"),
         "sizes": [
             (option, option.choice_label.size) for option in options if isinstance(option.choice_label, SizeLabel)
         ],

@@ -25,7 +25,7 @@ from console.forms import (
     size_choices,
     size_label,
 )
-from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
+from console.views.common import call_service, offer_sizes, organization_page, preview_change, renew_generation, status_of
 from provisioning import policy, selectors, services
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
@@ -206,7 +206,7 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             # The overview shows an operation's progress.
             return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    context = {"cluster": detail, "choice": choice, "form": form}
+    context = {"cluster": detail, "choice": choice, "form": form, "size_offers": offer_sizes(actor, form, detail.row)}
     context |= _preview_context(choice, actor, cluster_id, form)
     return render(request, "console/cluster_choice.html", context, status=status_of(form))
 

@@ -19,7 +19,7 @@ from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
 from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
-from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
+from console.views.common import call_service, offer_sizes, organization_page, preview_change, renew_generation, status_of
 from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
 from provisioning.enums import ConditionType, OperationKind, StepKind, StepState, is_true
@@ -78,6 +78,7 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         elif operation := call_service(form, create):
             return redirect("console:cluster", operation.cluster_id)
     context = {"form": form, "backup": backup, "point": point, "preview": preview, "quota": cluster_quota(actor)}
+    context["size_offers"] = offer_sizes(actor, form)
     return render(request, "console/cluster_new.html", context, status=status_of(form))
 
 

@@ -20,6 +20,7 @@ from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console.context import VIEW_ACTOR_KEY
 from console.views.links import follow_link, follow_named
 from provisioning import services
+from provisioning.selectors.costs import SizeOffers, size_offers
 from tenants.actor import Actor
 from tenants.auth import actor_of
 
@@ -145,3 +146,9 @@ def renew_generation(form: BaseForm, generation: int) -> None:
 def status_of(form: BaseForm) -> int:
     """Return the HTTP status for a form page: 422 if the form has errors."""
     return UNPROCESSABLE if form.is_bound and form.errors else 200
+
+
+def offer_sizes(actor: Actor, form: BaseForm, resized: Any = None) -> SizeOffers | None:
+    """Return the prices and limits for a form's table of sizes, if it has one."""
+    choices = getattr(form.fields.get("plan_type"), "choices", ())
+    return size_offers(actor, [label.size for _, label in choices], resized) if choices else None

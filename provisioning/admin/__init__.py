@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from provisioning.admin import announcements, backups, catalogue, clusters, operations, organizations, orphans
+from provisioning.admin import announcements, backups, catalogue, clusters, operations, organizations, orphans, price_books
 
-__all__ = ["announcements", "backups", "catalogue", "clusters", "operations", "organizations", "orphans"]
+__all__ = ["announcements", "backups", "catalogue", "clusters", "operations", "organizations", "orphans", "price_books"]

@@ -10,8 +10,10 @@ from django.db.models.functions import Coalesce
 from django.http import HttpRequest
 from django.utils.safestring import SafeString
 
+from billing.entitlements import plan_of
 from provisioning.admin.usage import ALLOTTED, format_gib
 from provisioning.models import Cluster
+from provisioning.selectors.quota import measure_quota
 from tenants.admin import people
 from tenants.admin.display import link, list_of
 from tenants.models import Organization
@@ -22,7 +24,7 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     """Adds cluster totals, which the `tenants` app cannot import."""
 
     list_display = ("name", "members", "clusters", "memory", "disk", "created_at")
-    readonly_fields = ("id", "created_at", "clusters", "memory", "disk")
+    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits")
     fields = ("name", *readonly_fields)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
@@ -46,3 +48,12 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     def disk(self, row: Any) -> str:
         """Return the total disk space of all clusters."""
         return format_gib(row.disk_mib)
+
+    def limits(self, row: Organization) -> str:
+        """Return the limits in force, with exceptions, and how much of them the clusters use."""
+        plan = plan_of(row.pk)
+        quota = measure_quota(row.pk, plan)
+        used = [f"{quota.used} of {quota.limit} clusters"]
+        used += [f"{each.used_mib:,} of {each.limit_mib:,} MiB of {each.resource}" for each in quota.limited]
+        others = f"up to {plan.max_members} members, and {plan.max_credentials_per_cluster} credentials per cluster"
+        return f"Plan {plan.name}: {', '.join(used)}; {others}"

@@ -7,6 +7,7 @@ from dataclasses import asdict
 from datetime import datetime
 from typing import Any
 
+from billing.api.prices import PriceRuleSchema
 from provisioning.enums import STEP_TITLES, Stage
 from provisioning.policy import format_instant
 from provisioning.selectors import (
@@ -19,6 +20,7 @@ from provisioning.selectors import (
     RestorableRange,
     StepDetail,
 )
+from provisioning.selectors.costs import CostChange, SizeOffers
 from provisioning.services import Preview
 from provisioning.spec import Gateway, serves_rest
 
@@ -200,10 +202,20 @@ def preview(result: Preview) -> dict[str, Any]:
         "expected_seconds": round(result.expected_seconds, 1),
         "waits_for": result.waits_for,
         "interrupts_engine": result.interrupts_engine,
+        "cost": _cost(result.cost) if result.cost else None,
     }
 
 
-def catalogue(options: Catalogue) -> dict[str, Any]:
+def _cost(cost: CostChange) -> dict[str, Any]:
+    return {
+        "currency": cost.prices.currency,
+        "monthly_before": cost.before,
+        "monthly_after": cost.after,
+        "on_top": PriceRuleSchema(cost.on_top, many=True).data,
+    }
+
+
+def catalogue(options: Catalogue, offers: SizeOffers) -> dict[str, Any]:
     """Serialize the options available for a new cluster."""
     return {
         "regions": [
@@ -227,6 +239,9 @@ def catalogue(options: Catalogue) -> dict[str, Any]:
                 "disk_mib": size.disk_mib,
                 "gateway": Gateway.EMBEDDED,
                 "is_available": size in options.sizes,
+                "monthly_price": offers.by_size[size.slug].monthly_price,
+                "currency": offers.currency,
+                "exceeds_limit": offers.by_size[size.slug].exceeds is not None,
             }
             for size in (*options.sizes, *options.unsupported_sizes)
         ],

@@ -7,6 +7,7 @@ from typing import Any
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
+from billing.api.prices import PriceRuleSchema
 from provisioning.api.times import InstantField
 from provisioning.enums import (
     BackupReason,
@@ -463,6 +464,15 @@ class ForeseenStepSchema(serializers.Serializer[Any]):
     title = serializers.CharField()
 
 
+class CostSchema(serializers.Serializer[Any]):
+    """What a cluster adds to a month of 730 hours, in the currency's minor unit and without tax."""
+
+    currency = serializers.CharField()
+    monthly_before = serializers.IntegerField()
+    monthly_after = serializers.IntegerField()
+    on_top = PriceRuleSchema(many=True, help_text="What is billed by use, in addition.")
+
+
 class PreviewSchema(serializers.Serializer[Any]):
     """A preview of a change, returned for `?dry_run=true`."""
 
@@ -477,6 +487,7 @@ class PreviewSchema(serializers.Serializer[Any]):
         allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
     )
     interrupts_engine = serializers.BooleanField()
+    cost = CostSchema(allow_null=True, help_text="Null without prices, or if nothing that is charged would change.")
 
 
 class RegionSchema(serializers.Serializer[Any]):
@@ -512,6 +523,13 @@ class PlanTypeSchema(serializers.Serializer[Any]):
         help_text="Always embedded: every node serves clients.",
     )
     is_available = serializers.BooleanField(help_text="False if the engine cannot run this size’s layout.")
+    monthly_price = serializers.IntegerField(
+        allow_null=True,
+        help_text="What a new cluster adds to a month of 730 hours, in the currency’s minor unit and without tax. "
+        "Null without prices, or if the caller has neither `clusters:write` nor `billing:read`.",
+    )
+    currency = serializers.CharField(allow_null=True)
+    exceeds_limit = serializers.BooleanField(help_text="Whether the plan has too little memory or disk left for it.")
 
 
 class ReleaseSchema(serializers.Serializer[Any]):

@@ -30,6 +30,7 @@ from provisioning.api.base import (
 from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
 from provisioning.errors import NoEndpointYet
 from provisioning.spec import ClusterRequest
+from provisioning.selectors.costs import size_offers
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery
@@ -56,7 +57,9 @@ class CatalogueView(ActorView):
     )
     def get(self, request: Request) -> Response:
         """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
-        return Response(represent.catalogue(selectors.catalogue()))
+        options = selectors.catalogue()
+        offers = size_offers(self.actor, [*options.sizes, *options.unsupported_sizes])
+        return Response(represent.catalogue(options, offers))
 
 
 class ClustersView(WriteView):

@@ -33,6 +33,7 @@ from provisioning.errors import (
 )
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy import Change, Control
+from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services import drills, former_validation, orphans
 from provisioning.services.backups import delete_backup, purge_backups, request_backup
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
@@ -88,6 +89,7 @@ class Preview:
         expected_seconds: the sum of the steps' typical durations.
         how_to_undo: how the change can be undone and until when; "" if nothing would change.
         waits_for: what would delay the steps.
+        cost: the cluster's month before and after, if there are prices and the change affects what is charged.
     """
 
     steps: Sequence[StepKind]
@@ -98,6 +100,7 @@ class Preview:
     expected_seconds: float = 0.0
     how_to_undo: str = ""
     waits_for: str = ""
+    cost: CostChange | None = None
 
 
 def is_previewing() -> bool:
@@ -120,6 +123,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         steps = [StepKind(step.kind) for step in operation.steps.all()]
         is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
         can_undo_release = can_change_back(operation.cluster)
+        footprint = load_footprint(operation.cluster_id)
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
@@ -150,6 +154,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         expected_seconds=sum(pace.median for pace in paces if pace),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
+        cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),
     )
 
 
@@ -178,7 +183,7 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
 
     Raises:
         InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
-        LimitReached: the plan's cluster limit is reached.
+        LimitReached: the plan has no room for it.
         NoRegionAvailable: the region is full, or no region matches.
     """
     row = validate_creation(actor, request, archive_days)
@@ -239,6 +244,7 @@ def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_genera
 
     Raises:
         UnsupportedChange: the size has different partitions, which are fixed at creation.
+        LimitReached: the plan has no room for that much more memory or disk.
         OperationInProgress: an upgrade must finish first.
     """
     return _apply_change(actor, cluster_id, expected_generation, Change.RESIZE, validate_resize(size))
@@ -326,7 +332,7 @@ def request_deletion(
 
 
 def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Undo a deletion while its undo window is open. The plan's cluster limit is checked again."""
+    """Undo a deletion while its undo window is open. The plan's limits are checked again."""
     validator, former_validator = validate_undo_deletion, former_validation.validate_undo_deletion
     return _apply_change(
         actor, cluster_id, expected_generation, Change.UNDO_DELETION, validator, former_validator=former_validator
@@ -341,7 +347,7 @@ def start_on_new_engine(
     Raises:
         NoFormerEngine: the cluster never had one.
         InvalidSpec: the new engine does not run this size.
-        LimitReached: the plan's cluster limit is reached.
+        LimitReached: the plan has no room for it.
     """
     validator = former_validation.validate_new_engine_start(size)
     return _apply_change(actor, cluster_id, expected_generation, Change.START_NEW_ENGINE, validator)

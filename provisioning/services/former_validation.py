@@ -10,7 +10,7 @@ from provisioning import selectors as read
 from provisioning.enums import FormerState, OperationKind, StepKind
 from provisioning.errors import InvalidSpec
 from provisioning.models import Cluster, Size
-from provisioning.services import validation
+from provisioning.services import limits, validation
 from provisioning.services.validation import ChangeValidator, ValidatedChange
 from provisioning.spec import Lifecycle
 from tenants.services.organizations import lock_organization
@@ -47,6 +47,7 @@ def validate_new_engine_start(size_slug: str) -> ChangeValidator:
             return ValidatedChange(OperationKind.START_NEW_ENGINE, {}, {}, steps=())
         _require_release_and_quota(row)
         size = _choose_size(row, size_slug)
+        limits.require_capacity(row.organization_id, entitlements.plan_of(row.organization_id), size)
         visible = {
             "release": row.channel.default_release,
             "size": size,

@@ -11,6 +11,8 @@ from provisioning import planner
 from provisioning import selectors as read
 from provisioning.enums import RELEASE_CHANGES, OperationKind, StepKind
 from provisioning.models import Cluster, Operation
+from provisioning.models import Size
+from provisioning.services.limits import require_capacity_to_resize
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange
 from provisioning.spec import Lifecycle
@@ -87,6 +89,9 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     def validate(row: Cluster) -> ValidatedChange:
         before = read.last_observed(row)
         fields = rolled_back_fields(operation)
+        if "size_id" in fields:
+            # Another cluster may have taken the room that a smaller size left.
+            require_capacity_to_resize(row, Size.objects.get(pk=fields["size_id"]))
         changes = {name: [pair[1], pair[0]] for name, pair in operation.changes.items()}
         for name, value in fields.items():
             setattr(row, name, value)

@@ -28,7 +28,7 @@ from provisioning.errors import (
     UnsupportedChange,
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
-from provisioning.services import region_choice, rollouts
+from provisioning.services import limits, region_choice, rollouts
 from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from tenants import audit
 from tenants import services as tenancy
@@ -222,11 +222,12 @@ def get_release(channel: Channel, version: str) -> Release:
 
 
 def _require_quota_and_name(row: Cluster) -> None:
-    """Check the plan's cluster limit and that the name is unused. Two queries; needs the organization's lock."""
+    """Check the plan's limits and that the name is unused. Needs the organization's lock."""
     others = Cluster.objects.for_organization(row.organization_id).named()
     counts = others.aggregate(used=Count("pk", filter=IS_MANAGED), same_name=Count("pk", filter=Q(name=row.name)))
-    limit = entitlements.plan_of(row.organization_id).max_clusters
-    entitlements.require_below(limit, used=counts["used"], resource="clusters")
+    plan = entitlements.plan_of(row.organization_id)
+    entitlements.require_below(plan.max_clusters, used=counts["used"], resource="clusters")
+    limits.require_capacity(row.organization_id, plan, row.size)
     if counts["same_name"]:
         raise _name_taken(row.name)
 
@@ -352,6 +353,7 @@ def validate_resize(size_slug: str) -> ChangeValidator:
         if size.pk != previous.pk:
             _require_runnable_size(size, row.release)
             _require_same_partitions(row, size)
+            limits.require_capacity_to_resize(row, size)
         row.size = size
         steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
         row.size = previous

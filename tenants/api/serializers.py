@@ -86,13 +86,15 @@ class MeShape(Shape):
 
 
 class PlanShape(Shape):
-    """The organization's plan and its limits."""
+    """The organization's plan and its limits, with any exceptions that an operator has made."""
 
     slug = serializers.CharField()
     name = serializers.CharField()
     max_clusters = serializers.IntegerField()
     max_members = serializers.IntegerField()
     max_credentials_per_cluster = serializers.IntegerField()
+    max_memory_mib = serializers.IntegerField(allow_null=True, help_text="For all nodes together. Null: no limit.")
+    max_disk_mib = serializers.IntegerField(allow_null=True, help_text="For all nodes together. Null: no limit.")
 
 
 class OrganizationEntryShape(Shape):

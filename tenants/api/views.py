@@ -24,11 +24,9 @@ from tenants.services import NewSecret
 class PlanLimits(Protocol):
     """A plan's limits. `tenants` must not import `billing`, so the URL configuration injects the lookup."""
 
-    slug: Any
-    name: Any
-    max_clusters: Any
-    max_members: Any
-    max_credentials_per_cluster: Any
+    @property
+    def max_members(self) -> int:
+        """The one limit that this app enforces. `PlanShape` lists what else a plan has."""
 
 
 PlanOf = Callable[[UUID], PlanLimits]
@@ -46,7 +44,7 @@ class PlanLookup:
 
     def member_limit(self, organization_id: UUID) -> int:
         """Return the number of members that the organization's plan allows."""
-        return int(self.plan_of(organization_id).max_members)
+        return self.plan_of(organization_id).max_members
 
 
 class PlanView(StrictView):

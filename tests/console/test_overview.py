@@ -12,7 +12,7 @@ from tests.provisioning.rows import make_healthy
 
 
 def test_the_quota_is_shown_before_the_form_is_sent(browser, alice, orders):
-    session, plan = browser(alice), Plan.objects.filter(pk=plan_of(alice.organization.pk).pk)
+    session, plan = browser(alice), Plan.objects.filter(pk=plan_of(alice.organization.pk).slug)
     plan.update(max_clusters=2)
     for name in ("clusters", "cluster_new"):
         assert "1 of 2 clusters used" in text_of(session, page(name))

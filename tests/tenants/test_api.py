@@ -124,6 +124,8 @@ def test_the_current_organization_has_its_plan_and_can_be_renamed(api: Any, alic
         "max_clusters": 2,
         "max_members": 5,
         "max_credentials_per_cluster": 10,
+        "max_memory_mib": None,
+        "max_disk_mib": None,
     }
     renamed = api(alice).patch("/api/v1/organizations/current", {"name": "Oak"}, format="json")
     assert (renamed.status_code, renamed.json()["name"]) == (200, "Oak")

@@ -27,6 +27,7 @@ from provisioning.catalogue import (
 from provisioning.models import Channel, Region, Release, Size
 from provisioning.periodic import publish_keys
 from provisioning.placement import KUBERNETES_CAP
+from provisioning.services.starting_prices import publish_starting_prices
 from provisioning.spec import MANAGED_RELEASES
 from tenants import services as tenancy
 
@@ -36,19 +37,24 @@ logger = logging.getLogger(__name__)
 class Command(BaseCommand):
     """Run once after `migrate`."""
 
-    help = "Fill the catalogue (plans, region, sizes, releases, channels) and create the first token-signing key."
+    help = "Fill the catalogue (plans, prices, region, sizes, releases, channels) and create the first token-signing key."
 
     def add_arguments(self, parser: CommandParser) -> None:
         """Allow a Kubernetes region as the first region. Inside a pod, a local engine would be lost with the pod."""
         parser.add_argument("--kubernetes-region", metavar="SLUG", help="create this region instead of the local one")
         parser.add_argument("--region-name", metavar="NAME", help="display name (default: SLUG)")
         parser.add_argument("--region-domain", metavar="DOMAIN", help="its engines are <cluster id>.DOMAIN")
+        parser.add_argument("--without-prices", action="store_true", help="give a new installation no price books")
 
     def handle(self, *args: Any, **options: Any) -> None:
         """Insert missing rows, and publish the public keys to the regions."""
         region = _initial_region(options["kubernetes_region"], options["region_name"], options["region_domain"])
         with transaction.atomic():
+            # An upgrade must not start to charge anybody.
+            gets_prices = not options["without_prices"] and not Plan.objects.exists()
             _fill_catalogue(region)
+            if gets_prices:
+                publish_starting_prices(currency=settings.BILLING_CURRENCY)
             tenancy.ensure_signing_key()
         publish_keys()
         trust.publish(settings.CA_CERT_FILE)

@@ -1,0 +1,50 @@
+"""Form fields for currencies, and for amounts that operators type in major units."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django import forms
+
+from billing.pricing.money import is_currency, parse_amount, to_decimal
+from common.errors import InvalidRequest
+
+
+class CurrencyField(forms.CharField):
+    """An ISO 4217 code, in any case."""
+
+    def to_python(self, value: Any) -> str:
+        """Return the code in upper case."""
+        code = str(super().to_python(value)).upper()
+        if code and not is_currency(code):
+            raise forms.ValidationError("Give a currency’s three letters, such as EUR.")
+        return code
+
+
+class AmountField(forms.Field):
+    """Shows and reads major units, and holds minor units. An optional amount that is left empty is zero."""
+
+    def __init__(self, currency: str, **options: Any) -> None:
+        super().__init__(**options)
+        self.currency = currency.strip().upper()
+
+    def prepare_value(self, value: Any) -> Any:
+        """Return a stored amount in major units, and typed text as it is."""
+        if not isinstance(value, int):
+            return value
+        return to_decimal(value, self.currency) if is_currency(self.currency) else ""
+
+    def to_python(self, value: Any) -> int | None:
+        """Return the amount in minor units."""
+        if not (text := str(value or "").strip()):
+            return None if self.required else 0
+        if not is_currency(self.currency):
+            raise forms.ValidationError("An amount needs a currency.")
+        try:
+            return parse_amount(text, self.currency)
+        except InvalidRequest as error:
+            raise forms.ValidationError(error.message) from error
+
+    def has_changed(self, initial: Any, data: Any) -> bool:
+        """Compare amounts, so that `5` and `5.00` are the same."""
+        return super().has_changed(initial if self.required else initial or 0, data)

@@ -1,0 +1,75 @@
+"""The organization's price list."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from billing.pricing.usage import UNITS
+from billing.selectors.prices import current_prices
+from tenants.api.base import actor_in
+from tenants.api.strict import StrictView
+
+Schema = serializers.Serializer[Any]
+
+
+class TierSchema(Schema):
+    """`price` for each `per` units beyond the first `above` units of a month."""
+
+    above = serializers.IntegerField()
+    price = serializers.IntegerField()
+    per = serializers.IntegerField()
+
+
+class PriceRuleSchema(Schema):
+    """The price of one meter. Amounts are in the currency's minor unit."""
+
+    meter = serializers.CharField(help_text="running_time, storage, backup_storage or instances.")
+    plan_type = serializers.CharField(source="size", allow_blank=True, help_text="A size. Empty: any other.")
+    unit = serializers.SerializerMethodField(help_text="hour, GiB-hour or instance.")
+    tiers = TierSchema(many=True)
+    description = serializers.CharField(source="text")
+
+    def get_unit(self, rule: Any) -> str:
+        """Return the unit of `above` and `per`."""
+        return UNITS[rule.meter].name
+
+
+class CouponSchema(Schema):
+    """A redeemed coupon. It takes off either a percentage, or an amount a month."""
+
+    percent_off = serializers.IntegerField()
+    amount_off = serializers.IntegerField()
+    until = serializers.DateTimeField()
+
+
+class PriceListSchema(Schema):
+    """The prices that apply now, without tax. Amounts are in the currency's minor unit."""
+
+    currency = serializers.CharField()
+    title = serializers.CharField(source="prices.title")
+    monthly_fee = serializers.IntegerField(source="prices.monthly_fee")
+    monthly_minimum = serializers.IntegerField(source="prices.commitment")
+    discount_percent = serializers.IntegerField(source="prices.discount_percent")
+    trial_until = serializers.DateTimeField(source="terms.trial_until", allow_null=True)
+    coupon = CouponSchema(source="terms.coupon", allow_null=True)
+    rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
+
+
+class PricesSchema(Schema):
+    """What the organization pays."""
+
+    price_list = PriceListSchema(allow_null=True, help_text="Null if nothing costs anything.")
+
+
+class PricesView(StrictView):
+    """The organization's prices."""
+
+    @extend_schema(operation_id="get_prices", summary="Get the prices", responses=PricesSchema)
+    def get(self, request: Request) -> Response:
+        """Return the prices that apply now. Needs `billing:read` or `clusters:write`."""
+        return Response(PricesSchema({"price_list": current_prices(actor_in(request))}).data)

@@ -1,0 +1,58 @@
+"""Drafts and publishes price books."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import Max
+
+from billing.models import Plan, Price, PriceBook
+from common.errors import Conflict, InvalidRequest
+from tenants import audit
+from tenants.actor import Actor
+from tenants.db_time import database_now
+
+
+@transaction.atomic
+def draft_next_version(*, actor: Actor, book_id: UUID) -> PriceBook:
+    """Return a new draft with a book's content, and without its dates."""
+    source = PriceBook.objects.filter(pk=book_id)
+    content = source.values("plan_id", "organization_id", "currency", "monthly_fee", "commitment", "discount_percent")
+    draft = PriceBook.objects.create(**content.get())
+    prices = Price.objects.filter(book_id=book_id).values("meter", "size", "above", "price", "per")
+    Price.objects.bulk_create(Price(book=draft, **price) for price in prices)
+    audit.record(actor, action="operator.pricebook.added", target=draft, changes={"copy_of": (None, book_id)})
+    return draft
+
+
+@transaction.atomic
+def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
+    """Give a draft the next version, and freeze it. Without a `valid_from`, it applies from this second.
+
+    Raises:
+        Conflict: it is published already.
+        InvalidRequest: its dates are in the past, or in the wrong order.
+    """
+    book = PriceBook.objects.select_for_update(no_key=True).get(pk=book_id)
+    if book.published_at:
+        raise Conflict("This price book is published already. To change a price, draft a new version.")
+    # The plan's lock keeps two publications from taking the same version.
+    Plan.objects.select_for_update(no_key=True).get(pk=book.plan_id)
+    versions = PriceBook.objects.filter(plan=book.plan, organization=book.organization, currency=book.currency)
+    book.version = versions.aggregate(last=Max("version", default=0))["last"] + 1
+    book.published_at = database_now().replace(microsecond=0)
+    book.valid_from = book.valid_from or book.published_at
+    _require_dates(book.valid_from, book.valid_until, now=book.published_at)
+    book.save()
+    changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
+    audit.record(actor, action="operator.pricebook.published", target=book, changes=changes)
+    return book
+
+
+def _require_dates(valid_from: datetime, valid_until: datetime | None, *, now: datetime) -> None:
+    if valid_from < now:
+        raise InvalidRequest("Prices cannot apply to the past. Give the draft a later “Valid from”, or none.")
+    if valid_until and valid_until <= valid_from:
+        raise InvalidRequest("The prices would end before they begin. Give the draft a later “Valid until”, or none.")

@@ -1,0 +1,38 @@
+"""The organization's price list, where members also redeem coupons."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.views.decorators.http import require_http_methods
+
+from billing.selectors.prices import current_prices
+from billing.services.coupons import redeem_coupon
+from console.views.common import call_service, organization_page, status_of
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+class CouponForm(forms.Form):
+    """The code of a coupon."""
+
+    code = forms.CharField(label="Coupon code", widget=forms.TextInput({"autocomplete": "off"}))
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def prices(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Show the prices that apply now. On POST, redeem a coupon."""
+    if request.method == "POST":
+        actor.require(Permission.BILLING_WRITE)
+    form = CouponForm(request.POST or None)
+    if form.is_valid() and call_service(form, partial(redeem_coupon, actor=actor, code=form.cleaned_data["code"])):
+        messages.success(request, "The coupon applies from now on.")
+        return redirect("console:billing_prices")
+    current = current_prices(actor)
+    context = {"current": current, "form": form, "may_redeem": Permission.BILLING_WRITE in actor.permissions}
+    return render(request, "console/billing/prices.html", context, status=status_of(form))

@@ -1,0 +1,130 @@
+"""The operator site's page for price books. It offers the sizes, which billing does not know."""
+
+from __future__ import annotations
+
+from typing import Any
+from uuid import UUID
+
+from django.conf import settings
+from django.contrib import admin, messages
+from django.db.models import Model
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import get_object_or_404, redirect
+from django.urls import URLPattern, path
+from django.utils.html import format_html, format_html_join
+from django.utils.safestring import SafeString
+from django.views.decorators.http import require_POST
+
+from billing.models import Price, PriceBook
+from billing.pricing.descriptions import describe_prices
+from billing.pricing.money import format_money
+from billing.selectors.terms import read_book
+from billing.services import price_books
+from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
+from tenants.admin.base import OperatorAdmin, TabularInline, operator_of
+from tenants.admin.display import page_of
+
+_OWNER = ("plan", "organization", "currency")
+_VALIDITY = ("valid_from", "valid_until")
+
+
+class PriceInline(TabularInline):
+    """A draft's prices. The book's page has already checked access."""
+
+    model = Price
+    form = PriceForm
+    formset = PriceFormSet
+    fields = ("meter", "size", "above", "price", "per")
+    ordering = ("meter", "size", "above")
+    extra = 0
+
+    def _allow(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        return True
+
+    has_view_permission = has_add_permission = has_change_permission = has_delete_permission = _allow
+
+
+@admin.register(PriceBook)
+class PriceBookAdmin(OperatorAdmin):
+    """Drafts can be edited and deleted. A published book can only be read and copied."""
+
+    list_display = ("__str__", "valid_from", "valid_until", "fee", "minimum", "discount_percent")
+    list_filter = ("plan", "currency")
+    list_select_related = ("plan", "organization")
+    search_fields = ("organization__name",)
+    autocomplete_fields = ("organization",)
+    ordering = ("plan", "-organization", "currency", "-version")
+    form = PriceBookForm
+    may_add = may_change = may_delete = True
+
+    def has_change_permission(self, request: HttpRequest, obj: Any = None) -> bool:
+        """Allow it for drafts."""
+        return not (obj and obj.published_at) and super().has_change_permission(request, obj)
+
+    def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
+        """Allow it for drafts."""
+        return not (obj and obj.published_at) and super().has_delete_permission(request, obj)
+
+    def get_changeform_initial_data(self, request: HttpRequest) -> dict[str, Any]:
+        """Suggest the default currency."""
+        return {"currency": settings.BILLING_CURRENCY}
+
+    def get_fields(self, request: HttpRequest, obj: PriceBook | None = None) -> tuple[str, ...]:
+        """Show a published book in words, and a draft as a form."""
+        if obj and obj.published_at:
+            return (*_OWNER, "published_at", *_VALIDITY, "fee", "minimum", "discount_percent", "price_list")
+        return (*_OWNER, *_VALIDITY, "monthly_fee", "commitment", "discount_percent")
+
+    def get_readonly_fields(self, request: HttpRequest, obj: PriceBook | None = None) -> tuple[str, ...]:
+        """Fix the currency, in whose minor unit the amounts are stored."""
+        return ("currency", "published_at", "fee", "minimum", "price_list") if obj else ()
+
+    def get_inlines(self, request: HttpRequest, obj: PriceBook | None) -> Any:
+        """Edit only a draft's prices."""
+        return [] if obj and obj.published_at else [PriceInline]
+
+    @admin.display(description="monthly fee")
+    def fee(self, book: PriceBook) -> str:
+        """Return the fee in major units."""
+        return format_money(book.monthly_fee, book.currency)
+
+    @admin.display(description="monthly minimum")
+    def minimum(self, book: PriceBook) -> str:
+        """Return the commitment in major units."""
+        return format_money(book.commitment, book.currency)
+
+    @admin.display(description="prices")
+    def price_list(self, book: PriceBook) -> SafeString:
+        """Return the prices as organizations read them."""
+        rules = ((rule.title, rule.text) for rule in describe_prices(read_book(book), book.currency))
+        rows = format_html_join("", '<tr><th scope="row">{}</th><td>{}</td></tr>', rules)
+        return format_html("<table>{}</table>", rows)
+
+    def get_urls(self) -> list[URLPattern]:
+        """Add the actions ahead of Django's catch-all object URL."""
+        wrap = self.admin_site.admin_view
+        return [
+            path("<uuid:book_id>/publish/", wrap(self.publish), name="billing_pricebook_publish"),
+            path("<uuid:book_id>/copy/", wrap(require_POST(self.copy)), name="billing_pricebook_copy"),
+            *super().get_urls(),
+        ]
+
+    def publish(self, request: HttpRequest, book_id: UUID) -> HttpResponse:
+        """Publish a draft, after a confirmation that repeats its saved prices."""
+        book = get_object_or_404(PriceBook, pk=book_id)
+        rules = [f"{rule.title}: {rule.text}." for rule in describe_prices(read_book(book), book.currency)]
+        return self.confirm(
+            request,
+            book,
+            lambda: price_books.publish_book(actor=operator_of(request), book_id=book_id),
+            title="Publish price book",
+            explanation=" ".join(["Nobody can change or delete it afterwards. What has no price is free.", *rules]),
+            success="The price book is published.",
+        )
+
+    def copy(self, request: HttpRequest, book_id: UUID) -> HttpResponse:
+        """Draft a new version with this book's content."""
+        book = get_object_or_404(PriceBook, pk=book_id)
+        draft = price_books.draft_next_version(actor=operator_of(request), book_id=book.pk)
+        messages.success(request, "This draft is a copy. It has no effect until you publish it.")
+        return redirect(page_of(draft))

@@ -1,0 +1,93 @@
+"""What clusters would cost, and whether the plan has room for them, before anything changes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from uuid import UUID
+
+from django.db.models import Count, QuerySet
+
+from billing.entitlements import Capacity
+from billing.enums import Meter
+from billing.pricing.descriptions import PriceRule
+from billing.pricing.estimates import CurrentPrices, Footprint
+from billing.selectors.prices import load_current_prices, may_see_prices
+from provisioning.models import Cluster, Size
+from provisioning.selectors.quota import cluster_quota
+from provisioning.spec import Lifecycle
+from tenants.actor import Actor
+
+
+@dataclass(frozen=True, slots=True)
+class CostChange:
+    """What a cluster adds to its organization's month, before and after a change."""
+
+    prices: CurrentPrices
+    before: int
+    after: int
+    runs_afterwards: bool
+
+    @property
+    def on_top(self) -> list[PriceRule]:
+        """The prices of what is billed by use afterwards. Backups outlast a suspension and a deletion."""
+        meters = {Meter.BACKUP_STORAGE, Meter.INSTANCES} if self.runs_afterwards else {Meter.BACKUP_STORAGE}
+        return [rule for rule in self.prices.rules if rule.meter in meters]
+
+
+@dataclass(frozen=True, slots=True)
+class SizeOffer:
+    """A size's price for a month, if there is one to show, and the limit that has no room for the size."""
+
+    monthly_price: int | None
+    exceeds: Capacity | None
+
+
+@dataclass(frozen=True, slots=True)
+class SizeOffers:
+    """One organization's offers by size. Without prices, there is no currency."""
+
+    currency: str | None
+    by_size: dict[str, SizeOffer]
+
+
+def size_offers(actor: Actor, sizes: Iterable[Size], resized: Cluster | None = None) -> SizeOffers:
+    """Return the offers for a new running cluster, or for one that is to change its size."""
+    quota = cluster_quota(actor)
+    prices = load_current_prices(actor.organization) if may_see_prices(actor) else None
+    others = _load_others(actor.organization, resized.pk if resized else None) if prices else []
+    replaced = resized.size if resized and resized.release.is_managed else None
+
+    def offer(size: Size) -> SizeOffer:
+        price = prices.estimate_month(Footprint(size.slug, size.total_disk_mib), others) if prices else None
+        needs = quota.needs_of(size, replaced)
+        return SizeOffer(price, next((capacity for capacity, more in needs if not capacity.fits(more)), None))
+
+    return SizeOffers(prices.currency if prices else None, {size.slug: offer(size) for size in sizes})
+
+
+def load_footprint(cluster_id: UUID) -> Footprint | None:
+    """Return what a cluster is charged for as it is stored now, or None if it does not count. One query."""
+    return next(iter(_load_footprints(Cluster.objects.counted().filter(pk=cluster_id))), None)
+
+
+def estimate_change(row: Cluster, before: Footprint | None, after: Footprint | None) -> CostChange | None:
+    """Return the cost of a cluster's change. None if it changes nothing that is charged, or there are no prices."""
+    if before == after or (prices := load_current_prices(row.organization_id)) is None:
+        return None
+    others = _load_others(row.organization_id, row.pk)
+    amounts = prices.estimate_month(before, others), prices.estimate_month(after, others)
+    return CostChange(prices, *amounts, runs_afterwards=bool(after and after.is_running))
+
+
+def _load_others(organization_id: UUID, cluster_id: UUID | None) -> list[Footprint]:
+    clusters = Cluster.objects.for_organization(organization_id).counted()
+    return _load_footprints(clusters.exclude(pk=cluster_id) if cluster_id else clusters)
+
+
+def _load_footprints(clusters: QuerySet[Cluster]) -> list[Footprint]:
+    groups = clusters.values_list("size", "size__nodes", "size__disk_mib", "lifecycle").annotate(Count("pk"))
+    return [
+        Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, count)
+        for size, nodes, disk_mib, lifecycle, count in groups.order_by()
+    ]
