@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from common.errors import Conflict, ControlPlaneError, EntitlementExceeded, NotFound, Temporary
+from common.errors import Conflict, ControlPlaneError, EntitlementExceeded, InvalidRequest, NotFound, Temporary
 
 
 class LimitReached(EntitlementExceeded):
@@ -43,3 +43,9 @@ class ProviderUnavailable(Temporary):
     """The payment provider gave no usable answer, so a request to it may or may not have had its effect."""
 
     code = "payment_provider_unavailable"
+
+
+class CouponNotUsable(InvalidRequest):
+    """No coupon has this code, or the organization cannot redeem it."""
+
+    code = "coupon_not_usable"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import accounts, downloads, invoices
+from billing.api import accounts, downloads, invoices, prices
 
 urlpatterns: list[URLPattern] = [
     path("invoices", invoices.InvoicesView.as_view()),
@@ -14,4 +14,5 @@ urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>/xml", downloads.InvoiceXmlView.as_view()),
     path("usage/export.csv", downloads.UsageCsvView.as_view()),
     path("usage/focus.csv", downloads.UsageFocusView.as_view()),
+    path("prices", prices.PricesView.as_view()),
 ]

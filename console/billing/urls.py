@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import details, downloads, invoices
+from console.billing import details, downloads, invoices, prices
 
 urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
@@ -13,4 +13,5 @@ urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>/xml", downloads.invoice_xml, name="invoice_xml"),
     path("usage/export.csv", downloads.usage_csv, name="usage_csv"),
     path("usage/focus.csv", downloads.usage_focus, name="usage_focus"),
+    path("billing/prices", prices.prices, name="billing_prices"),
 ]
