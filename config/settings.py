@@ -304,10 +304,9 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
     "path_style": _is_path_style,
 }
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
-BILLING_CURRENCY = env.text("BILLING_CURRENCY", "EUR")
+BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 BILLING_REVIEW_HOURS = env.number("BILLING_REVIEW_HOURS", 72)
 BILLING_DUE_DAYS = env.number("BILLING_DUE_DAYS", 14)
-BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
 # --- Payments: without Stripe, invoices are allocated to cost centres ------------------------------------------------

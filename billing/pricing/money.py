@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from decimal import Decimal
 from fractions import Fraction
 
-from babel.numbers import format_currency
+from babel.numbers import format_currency, get_currency_symbol
 from iso4217 import Currency
+
+from common.errors import InvalidRequest
 
 
 def count_decimals(currency: str) -> int:
@@ -25,6 +28,20 @@ def format_money(amount: int, currency: str) -> str:
     # Babel's own digits are those of cash, and would hide the minor units of some currencies.
     pattern = f"¤#,##0.{'0' * count_decimals(currency)}".rstrip(".")
     return format_currency(to_decimal(amount, currency), currency, pattern, locale="en", currency_digits=False)
+
+
+def parse_money(text: str, currency: str) -> int:
+    """Read an amount without a sign as people type it, such as `€1,234.50` or `1 234,5`. Raises `InvalidRequest`."""
+    decimals = count_decimals(currency)
+    plain = re.sub(rf"(?i)[\s'’]|{currency}|{re.escape(get_currency_symbol(currency, 'en'))}", "", text)
+    # A single point before three digits could mean either, so it never separates thousands.
+    for thousands, point in ((",", "."), (".", ",")):
+        grouped = rf"[1-9][0-9]{{0,2}}(?:[{thousands}][0-9]{{3}}){{1,4}}"
+        match = re.fullmatch(rf"([0-9]{{1,15}}|{grouped})(?:[{point}]([0-9]+))?", plain)
+        is_ambiguous = thousands == "." and re.fullmatch(r"[0-9]+\.[0-9]{3}", plain)
+        if match and len(match[2] or "") <= decimals and not is_ambiguous:
+            return int(match[1].replace(thousands, "") + (match[2] or "").ljust(decimals, "0"))
+    raise InvalidRequest(f"Enter an amount without a sign, such as {to_decimal(123450, currency)}.")
 
 
 def round_amount(exact: Fraction) -> int:
