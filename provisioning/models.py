@@ -150,6 +150,16 @@ class Size(models.Model):
     def __str__(self) -> str:
         return self.name
 
+    @property
+    def total_memory_mib(self) -> int:
+        """The memory of all nodes."""
+        return self.nodes * self.memory_mib
+
+    @property
+    def total_disk_mib(self) -> int:
+        """The disk of all nodes."""
+        return self.nodes * self.disk_mib
+
 
 class Release(models.Model):
     """An engine release, the releases that can be upgraded to it, and those that it can be downgraded to."""
@@ -394,6 +404,8 @@ class Cluster(OwnedByOrganization):
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
     # The last known `ObservedCluster.attention`.
     attention = models.BigIntegerField(default=0, db_default=0, editable=False)
+    # The first reconciliation after this time reads the engine's started instances. None: the next one does.
+    usage_due_at = models.DateTimeField(null=True, blank=True, editable=False)
     observed_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed", db_column="seen_at")
     deleted_at = models.DateTimeField(null=True, blank=True)
 

@@ -272,6 +272,7 @@ class MailKind(models.TextChoices):
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
     BUDGET_THRESHOLD = "budget_threshold"
+    INVOICE_ISSUED = "invoice_issued"
 
 
 class OutgoingMail(models.Model):

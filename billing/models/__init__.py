@@ -3,7 +3,16 @@
 from billing.models.accounts import BillingAccount, Seller
 from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
-from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
+from billing.models.meters import (
+    ClosedPeriod,
+    FoldedUsage,
+    InstanceCount,
+    InstanceCounter,
+    InstanceGap,
+    LateCount,
+    Resource,
+    UsageSpan,
+)
 from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
 from billing.models.prices import Coupon, Price, PriceBook, Redemption
@@ -16,7 +25,10 @@ __all__ = [
     "ClosedPeriod",
     "Coupon",
     "DraftProgress",
+    "FoldedUsage",
     "InstanceCount",
+    "InstanceCounter",
+    "InstanceGap",
     "Invoice",
     "InvoiceLine",
     "LateCount",
