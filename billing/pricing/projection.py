@@ -51,7 +51,7 @@ def project_usage(levels: Sequence[Usage], history: Sequence[Usage], now: dateti
     """
     seconds_left = int((Period.at(now).until - now).total_seconds())
     series = _split_history(history, now.astimezone(UTC).date())
-    existing = {level.resource_id for level in levels}
+    existing = {level.resource_id for level in levels if level.meter is Meter.STORAGE}
     sleepers = {key for key in existing if series[key, Meter.RUNNING_TIME].is_sleeping_regularly}
     running = {level.resource_id for level in levels if level.meter is Meter.RUNNING_TIME}
     steady = [level for level in levels if level.meter is not Meter.RUNNING_TIME or level.resource_id not in sleepers]

@@ -1,38 +1,33 @@
-"""Replays a past month under a budget. A suspension lowers the later figures, and so delays later thresholds."""
+"""Replays a past month under a budget. A suspension lowers the later figures, and so delays later thresholds.
+
+A final month keeps its usage only by day, so the replay advances a day at a time.
+"""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
-from itertools import pairwise
+from datetime import datetime, timedelta
 from uuid import UUID
 
-from billing.enums import Meter
-from billing.pricing.hours import Interval
+from billing.enums import BudgetAction, Meter
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, price_forecast, project_usage
 from billing.pricing.rating import Terms, rate
-from billing.pricing.thresholds import BudgetRules, Threshold, list_orders
+from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.pricing.usage import Usage
+
+_DAY, _SECOND = timedelta(days=1), timedelta(seconds=1)
 
 
 @dataclass(frozen=True, slots=True)
 class PastMonth:
-    """What happened in a month.
-
-    Attributes:
-        history: the usage by day before the month.
-        usage: the usage in each interval of `cut_month`.
-        levels: what was used in the first second of each day.
-    """
+    """A month's terms, each with its usage by day, and the usage by day before the month."""
 
     period: Period
-    terms: Sequence[Terms]
+    measured: Sequence[tuple[Terms, Sequence[Usage]]]
     history: Sequence[Usage]
-    usage: Mapping[Interval, Sequence[Usage]]
-    levels: Mapping[datetime, Sequence[Usage]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,81 +46,79 @@ class Simulation:
         return self.actual_net - self.net
 
 
-def cut_month(period: Period, rules: BudgetRules, terms: Iterable[Terms]) -> list[Interval]:
-    """Split a month wherever a day, a night or terms begin or end."""
-    nights = rules.daytime.list_pauses(period.since, period.until)
-    cuts = {*map(start_of, period.days), *(it.until for it in terms), *(moment for night in nights for moment in night)}
-    return list(pairwise(sorted(cut for cut in cuts if period.since <= cut <= period.until)))
-
-
 def simulate(rules: BudgetRules, month: PastMonth, development: Collection[UUID]) -> Simulation:
-    """Return what the armed budget would have done to the `development` resources. It is evaluated once a day.
+    """Return what the armed budget would have done to the `development` resources.
 
     Only running time is saved. Instances count as before, because their clients may start them later.
     """
-    replay, actual = _Replay(rules, month, development), _Totals(month.terms)
-    for (since, _), usage in month.usage.items():
-        if since in month.levels:
-            replay.evaluate(since)
-        replay.use(since, usage)
-        actual.add(since, usage)
+    replay = _Replay(rules, development, [(terms, []) for terms, _ in month.measured], list(month.history))
+    for day in month.period.days:
+        parts = [[used for used in usage if used.day == day] for _, usage in month.measured]
+        replay.evaluate(start_of(day), [used for part in parts for used in part])
+        replay.use(start_of(day), parts)
     until = month.period.until
-    net = replay.totals.price(until)
+    net = _price(replay.measured, until)
     replay.fire(until, spent=net, forecast=net)
-    return Simulation(month.period, replay.fired_at, replay.slept_seconds, actual.price(until), net)
+    return Simulation(month.period, replay.fired_at, +replay.slept_seconds, _price(month.measured, until), net)
+
+
+def _price(measured: Iterable[tuple[Terms, Sequence[Usage]]], until: datetime) -> int:
+    begun = ((terms, usage) for terms, usage in measured if terms.since < until)
+    return sum(charge.amount for terms, usage in begun for charge in rate(terms, usage, until=until))
 
 
 @dataclass(slots=True)
-class _Totals:
-    """The usage so far under each of a month's terms, which are known by their start."""
-
-    terms: Sequence[Terms]
-    usage: dict[datetime, list[Usage]] = field(default_factory=lambda: defaultdict(list))
-
-    def add(self, since: datetime, usage: Iterable[Usage]) -> None:
-        self.usage[max(terms.since for terms in self.terms if terms.since <= since)].extend(usage)
-
-    def price(self, until: datetime) -> int:
-        begun = (terms for terms in self.terms if terms.since < until)
-        return sum(charge.amount for terms in begun for charge in rate(terms, self.usage[terms.since], until=until))
-
-
 class _Replay:
     """A month as it would have gone."""
 
-    def __init__(self, rules: BudgetRules, month: PastMonth, development: Collection[UUID]) -> None:
-        self._rules, self._month, self._development = rules, month, development
-        self._history = list(month.history)
-        self.totals = _Totals(month.terms)
-        self.fired_at: dict[Threshold, datetime] = {}
-        self.slept_seconds: Counter[UUID] = Counter()
+    rules: BudgetRules
+    development: Collection[UUID]
+    measured: list[tuple[Terms, list[Usage]]]
+    history: list[Usage]
+    fired_at: dict[Threshold, datetime] = field(default_factory=dict)
+    slept_seconds: Counter[UUID] = field(default_factory=Counter)
 
-    def evaluate(self, now: datetime) -> None:
-        levels, _ = self._split(now, self._month.levels[now])
-        recent = [used for used in self._history if used.day and used.day >= (now - HISTORY).date()]
-        measured = [(terms, self.totals.usage[terms.since]) for terms in self._month.terms]
-        forecast = price_forecast(measured, project_usage(levels, recent, now), now)
-        self.fire(now, spent=self.totals.price(now), forecast=forecast.net)
+    def evaluate(self, midnight: datetime, usage: Sequence[Usage]) -> None:
+        """Fire the thresholds that are reached as a day begins. What ran for most of that day counts as running."""
+        totals: Counter[Usage] = Counter()
+        for used in self._cut(midnight, usage):
+            totals[replace(used, quantity=0)] += used.quantity
+        averages = (replace(key, quantity=round(total / _DAY.total_seconds())) for key, total in totals.items())
+        levels = [level for level in averages if level.quantity and level.meter is not Meter.INSTANCES]
+        recent = [used for used in self.history if used.day and used.day >= (midnight - HISTORY).date()]
+        forecast = price_forecast(self.measured, project_usage(levels, recent, midnight), midnight)
+        self.fire(midnight, spent=_price(self.measured, midnight), forecast=forecast.net)
 
     def fire(self, now: datetime, *, spent: int, forecast: int) -> None:
-        for threshold in self._rules.thresholds:
-            if threshold.is_reached(self._rules.amount, spent=spent, forecast=forecast):
+        for threshold in self.rules.thresholds:
+            if threshold.is_reached(self.rules.amount, spent=spent, forecast=forecast):
                 self.fired_at.setdefault(threshold, now)
 
-    def use(self, since: datetime, usage: Sequence[Usage]) -> None:
-        kept, saved = self._split(since, usage)
-        self.totals.add(since, kept)
-        self._history.extend(replace(used, day=since.date()) for used in kept)
-        for used in saved:
-            self.slept_seconds[used.resource_id] += used.quantity
+    def use(self, midnight: datetime, parts: Sequence[Sequence[Usage]]) -> None:
+        """Add a day's usage, which has a part for each of the terms."""
+        remaining = iter(self._cut(midnight, [used for part in parts for used in part]))
+        for (_, usage), part in zip(self.measured, parts, strict=True):
+            for used in part:
+                kept = next(remaining)
+                self.slept_seconds[used.resource_id] += used.quantity - kept.quantity
+                usage.append(kept)
+                self.history.append(kept)
 
-    def _split(self, now: datetime, usage: Sequence[Usage]) -> tuple[list[Usage], list[Usage]]:
-        """Return the usage that remains, and the running time that the budget would have prevented."""
-        in_force = [(it.action, at) for it, at in self.fired_at.items()]
-        orders = list_orders(self._rules, in_force, now=now, month_ends=self._month.period.until)
-        asleep = self._development if any(order.since <= now for order in orders) else ()
-        kept: list[Usage] = []
-        saved: list[Usage] = []
+    def _cut(self, midnight: datetime, usage: Sequence[Usage]) -> list[Usage]:
+        """Return what remains of a day's usage. A resource that ran for part of the day is taken to run by day."""
+        seconds_left: dict[UUID, int] = dict.fromkeys(self.development, self._count_seconds_awake(midnight))
+        kept = []
         for used in usage:
-            (saved if used.meter is Meter.RUNNING_TIME and used.resource_id in asleep else kept).append(used)
-        return kept, saved
+            quantity = used.quantity
+            if used.meter is Meter.RUNNING_TIME and used.resource_id in seconds_left:
+                quantity = min(quantity, seconds_left[used.resource_id])
+                seconds_left[used.resource_id] -= quantity
+            kept.append(replace(used, quantity=quantity))
+        return kept
+
+    def _count_seconds_awake(self, midnight: datetime) -> int:
+        actions, end = {threshold.action for threshold in self.fired_at}, midnight + _DAY
+        if BudgetAction.SUSPEND in actions:
+            return 0
+        nights = self.rules.daytime.list_pauses(midnight, end) if BudgetAction.SUSPEND_AT_NIGHT in actions else []
+        return _DAY // _SECOND - sum((min(until, end) - max(since, midnight)) // _SECOND for since, until in nights)

@@ -56,7 +56,7 @@ def report_budget(budget: Budget, now: datetime) -> BudgetReport:
 
 def load_currency(organization_id: UUID, now: datetime) -> str:
     """Return the currency that a budget must have."""
-    return load_currencies([organization_id])[organization_id]
+    return load_currencies([organization_id], Period.at(now))[organization_id]
 
 
 def find_budget(actor: Actor) -> Budget | None:

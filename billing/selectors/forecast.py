@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
-from dataclasses import replace
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import astuple, replace
 from datetime import UTC, datetime
 from uuid import UUID
 
 from billing.enums import Meter
 from billing.models import UsageSpan
+from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, Forecast, price_forecast, project_usage
-from billing.pricing.rating import Terms, rate
+from billing.pricing.rating import Charge, Terms, rate
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
+from billing.selectors.adjustments import load_late_charges, load_open_adjustments
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
 
@@ -29,12 +31,18 @@ def forecast_month(organization_id: UUID, now: datetime) -> Forecast:
 def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[UUID, Forecast]:
     """Return these organizations' forecasts. The number of queries does not depend on theirs."""
     now = now.replace(microsecond=0)
-    levels = _load_levels(organization_ids)
+    period, levels = Period.at(now), _load_levels(organization_ids)
+    currencies = load_currencies(organization_ids, period)
     history = load_history(organization_ids, start_of(now.astimezone(UTC).date()) - HISTORY, now)
-    return {
-        key: price_forecast(measured, project_usage(levels[key], history[key], now), now)
-        for key, measured in _measure_terms(organization_ids, now).items()
-    }
+    late, adjustments = load_late_charges(currencies, period, until=now), load_open_adjustments(currencies, period)
+    forecasts = {}
+    for key, measured in _measure_terms(currencies, now).items():
+        rated = price_forecast(measured, project_usage(levels[key], history[key], now), now)
+        amounts = (amount + _sum(late.get(key, [])) for amount in astuple(rated))
+        forecasts[key] = Forecast(
+            *(net + _sum(apply_adjustments(period, net, adjustments.get(key, []))) for net in amounts)
+        )
+    return forecasts
 
 
 def load_history(organization_ids: Collection[UUID], since: datetime, until: datetime) -> dict[UUID, list[Usage]]:
@@ -44,6 +52,10 @@ def load_history(organization_ids: Collection[UUID], since: datetime, until: dat
     for window, usage in zip(windows, measure_usage(windows, by_day=True), strict=True):
         history[window.organization_id].extend(usage)
     return history
+
+
+def _sum(charges: Iterable[Charge]) -> int:
+    return sum(charge.amount for charge in charges)
 
 
 def _split_by_month(since: datetime, until: datetime) -> Iterator[tuple[datetime, datetime]]:
@@ -60,9 +72,9 @@ def _load_levels(organization_ids: Collection[UUID]) -> dict[UUID, list[Usage]]:
     return levels
 
 
-def _measure_terms(organization_ids: Collection[UUID], now: datetime) -> dict[UUID, list[tuple[Terms, list[Usage]]]]:
+def _measure_terms(currencies: Mapping[UUID, str], now: datetime) -> dict[UUID, list[tuple[Terms, list[Usage]]]]:
     """Return all terms of the month, also those that have not begun, each with its usage so far."""
-    all_terms = load_terms(load_currencies(organization_ids), Period.at(now))
+    all_terms = load_terms(currencies, Period.at(now))
     begun = [(key, terms) for key in all_terms for terms in all_terms[key] if terms.since < now]
     windows = [UsageWindow(key, terms.since, min(terms.until, now)) for key, terms in begun]
     usage = {(it.organization_id, it.since): used for it, used in zip(windows, measure_usage(windows), strict=True)}
@@ -76,7 +88,7 @@ def estimate_saving(
 
     The organization's other resources count as they run now, because they share the tiers and the commitment.
     """
-    period, currency = Period.at(now), load_currencies([organization_id])[organization_id]
+    period, currency = Period.at(now), load_currencies([organization_id], Period.at(now))[organization_id]
     present = next(it for it in load_terms({organization_id: currency}, period)[organization_id] if now < it.until)
     terms = replace(present, since=period.since, until=period.until)
     seconds = int((period.until - period.since).total_seconds())
@@ -88,6 +100,6 @@ def estimate_saving(
 
     def price(share: float) -> int:
         running = Usage(resource_id, Meter.RUNNING_TIME, size, round(share * seconds))
-        return sum(charge.amount for charge in rate(terms, [*others, running], until=period.until))
+        return _sum(rate(terms, [*others, running], until=period.until))
 
     return price(1) - price(1 - share_asleep), currency

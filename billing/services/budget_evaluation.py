@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from uuid import UUID
 
@@ -14,7 +13,6 @@ from billing.enums import BudgetAction
 from billing.models import Budget, BudgetThreshold
 from billing.pricing.money import format_money
 from billing.pricing.periods import Period
-from billing.pricing.thresholds import Threshold
 from billing.selectors.forecast import forecast_months
 from billing.selectors.recipients import list_recipients
 from billing.selectors.statements import compute_statements
@@ -31,18 +29,6 @@ CLAIM_TTL = timedelta(minutes=5)
 BATCH = 200
 
 _DECIDERS = [role for role, has in PERMISSIONS.items() if {Permission.BILLING_WRITE, Permission.CLUSTERS_WRITE} <= has]
-
-
-@dataclass(frozen=True, slots=True)
-class ThresholdTopic(mail.MailTopic):
-    """What the mail about a threshold says. `name` is the organization's, and the amounts are formatted."""
-
-    threshold: Threshold
-    amount: str
-    spent: str
-    forecast: str
-    night: str
-    is_armed: bool
 
 
 def list_due(now: datetime) -> QuerySet[Budget]:
@@ -124,18 +110,12 @@ def _format_amounts(budget: Budget) -> dict[str, str]:
     return {name: format_money(getattr(budget, name), budget.currency) for name in ("amount", "spent", "forecast")}
 
 
-def _find_topic(queued: OutgoingMail) -> ThresholdTopic | None:
+def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
     rows = BudgetThreshold.objects.filter(pk=UUID(queued.subject_id), answered_at=None)
     row = rows.select_related("budget", "organization").first()
     # After an outage of the mail server, the budget may have the figures of the next month.
     if row is None or row.budget.evaluated_at is None or not row.find_firing(row.budget.evaluated_at):
         return None
     page = "/budget/question" if row.action == BudgetAction.ASK else "/budget"
-    return ThresholdTopic(
-        name=row.organization.name,
-        path=f"{page}?organization={row.organization_id}",
-        threshold=row.rule,
-        night=row.budget.rules.night,
-        is_armed=row.budget.armed_at is not None,
-        **_format_amounts(row.budget),
-    )
+    details = {"threshold": row.rule, "budget": row.budget, **_format_amounts(row.budget)}
+    return mail.MailTopic(row.organization.name, f"{page}?organization={row.organization_id}", details)

@@ -11,6 +11,7 @@ from django.db import transaction
 
 from billing.models import Budget, BudgetThreshold
 from billing.pricing.hours import clean_time_zone
+from billing.pricing.money import to_decimal
 from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.selectors.budgets import get_budget, list_open_questions, load_currency
 from common.errors import Conflict, InvalidRequest, NotPermitted
@@ -19,7 +20,7 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
-MAX_AMOUNT = 10**14
+MAX_AMOUNT = 10**12
 MAX_PERCENT = 1000
 MAX_THRESHOLDS = 8
 
@@ -105,8 +106,8 @@ def _lock_budget(actor: Actor) -> Budget:
 def _clean(rules: BudgetRules, currency: str) -> BudgetRules:
     if rules.currency != currency:
         raise Conflict(f"The organization’s currency is now {currency}. Check the amount, and save again.")
-    if not 0 < rules.amount < MAX_AMOUNT:
-        raise InvalidRequest("The amount must be above zero, and have at most 12 digits.", field="amount")
+    if not 0 < to_decimal(rules.amount, currency) < MAX_AMOUNT:
+        raise InvalidRequest("The amount must be above zero, and below a trillion.", field="amount")
     if len(rules.thresholds) > MAX_THRESHOLDS:
         raise InvalidRequest(f"A budget has at most {MAX_THRESHOLDS} thresholds.")
     if not all(0 < threshold.percent <= MAX_PERCENT for threshold in rules.thresholds):

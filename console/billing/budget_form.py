@@ -8,10 +8,10 @@ from django import forms
 
 from billing.enums import BudgetAction, BudgetBasis
 from billing.pricing.hours import parse_time_of_day
-from billing.pricing.money import to_decimal
+from billing.pricing.money import parse_money, to_decimal
 from billing.pricing.thresholds import BudgetRules, Threshold, describe_action
-from billing.pricing.typed_amounts import parse_amount
 from billing.services.budgets import MAX_PERCENT, MAX_THRESHOLDS
+from common.errors import InvalidRequest
 
 _PARTS = ("percent", "basis", "action")
 _FIRST_THRESHOLDS = (
@@ -51,6 +51,13 @@ class BudgetForm(forms.Form):
         """The fields of each threshold."""
         return [[self[f"{part}_{number}"] for part in _PARTS] for number in range(MAX_THRESHOLDS)]
 
+    def clean_amount(self) -> int:
+        """Return the minor units."""
+        try:
+            return parse_money(self.cleaned_data["amount"], self._currency)
+        except InvalidRequest as error:
+            raise forms.ValidationError(error.message) from error
+
     def to_rules(self) -> BudgetRules:
         """Return what a valid form says. Raises `InvalidRequest`."""
         data = self.cleaned_data
@@ -61,8 +68,9 @@ class BudgetForm(forms.Form):
             if percent
         )
         starts, ends = (parse_time_of_day(data[name], field=name) for name in ("night_starts", "night_ends"))
-        amount = parse_amount(data["amount"], self._currency, field="amount")
-        return BudgetRules(amount, data["currency"] or self._currency, thresholds, starts, ends, data["time_zone"])
+        return BudgetRules(
+            data["amount"], data["currency"] or self._currency, thresholds, starts, ends, data["time_zone"]
+        )
 
     def _add_threshold(self, number: int) -> None:
         problem = f"Enter a whole number from 1 to {MAX_PERCENT}."

@@ -6,6 +6,7 @@ from typing import Any
 
 from tests.architecture.conftest import TenantResources
 from tests.architecture.routes import Route
+from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
 
@@ -24,6 +25,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/sleep-calendar"): OFFICE_HOURS | {"ends": "20:00"},
     ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
 }
 

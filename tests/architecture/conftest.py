@@ -17,6 +17,7 @@ from provisioning import access, services
 from provisioning.models import Cluster
 from tenants import services as tenancy
 from tenants.models import Organization
+from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import set_role
 from tests.factories import Person, make_credential, make_invitation, unique
@@ -65,6 +66,8 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     rest = make_credential(owner, scopes=("clusters:read",))
     invitation, _ = make_invitation(owner.organization)
     backup = make_backup(operation.cluster)
+    make_calendar(owner, operation.cluster)
+    make_question(owner)
     ids = {
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),

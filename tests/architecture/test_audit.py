@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from billing.models import Budget
 from provisioning import services
 from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
@@ -19,6 +20,7 @@ from tenants.models import AuditEvent
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
+from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person
@@ -78,6 +80,9 @@ FORMS: dict[str, dict[str, Any]] = {
         "plan_type": "small",
         "release": f"stable/{CURRENT_RELEASE}",
     },
+    "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
+    "/budget/question": {"dismiss": ""},
+    "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
@@ -116,6 +121,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     elif action in ("resume", "cancel"):
         operation = services.suspend_cluster(actor=actor, cluster_id=cluster_id)
         ids |= {"operation_id": str(operation.pk)}
+    elif action == "disarm":
+        Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action == "upgrade":
@@ -185,6 +192,7 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             confirmation |= webhook_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page

@@ -12,7 +12,7 @@ from billing.pricing.projection import HISTORY, Forecast, project_usage
 from billing.pricing.usage import Usage
 from billing.selectors.forecast import forecast_month
 from billing.selectors.statements import compute_statements
-from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource, make_span
+from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
 
 DAY, HOUR = timedelta(days=1), timedelta(hours=1)
 MID_MONTH = NOVEMBER.since + 10 * DAY + 13 * HOUR
@@ -21,6 +21,7 @@ DAYS = [NOVEMBER.since + number * DAY for number in range(-35, 30)]
 
 @pytest.fixture
 def resource(acorn):
+    backdate(acorn)
     make_price_book(monthly_fee=1000)
     resource = make_resource(acorn)
     make_span(resource, DAYS[0], meter=Meter.STORAGE, level=1024)

@@ -20,6 +20,7 @@ from tests.provisioning.rows import make_backup
 CLUSTER_PAGES = ("cluster", "cluster_live", "cluster_connect", "cluster_connect_live", "cluster_backups")
 CLUSTER_WRITE_PAGES = (
     "cluster_settings",
+    "cluster_sleep_calendar",
     "cluster_suspend",
     "cluster_resume",
     "cluster_revoke-access",
