@@ -62,7 +62,7 @@ class InstanceCounter(OwnedByOrganization):
 
 
 class InstanceCount(OwnedByOrganization):
-    """The instances that a resource started in one hour."""
+    """The instances that a resource started in one hour. Its first hour begins when its metering does."""
 
     resource = models.ForeignKey(Resource, on_delete=models.PROTECT, related_name="+", db_index=False)
     hour = models.DateTimeField()

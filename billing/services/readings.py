@@ -77,8 +77,10 @@ def _add_instances(resource: Resource, started: Counts, read_at: datetime) -> No
     if not started:
         return
     closed = {Period(month) for month in ClosedPeriod.objects.values_list("month", flat=True)}
+    # A trial that begins just before its first cluster must cover that cluster's first hour.
+    earliest = min(resource.metered_since, read_at).replace(microsecond=0)
     for hour, instances in started.items():
-        since = start_of_hour(hour)
+        since = max(start_of_hour(hour), earliest)
         key = {"organization_id": resource.organization_id, "resource": resource, "hour": since}
         if Period.at(since) in closed:
             LateCount.objects.create(**key, instances=instances, read_at=max(read_at, max(closed).until))
