@@ -33,8 +33,8 @@ SELECT %s, %s, hour, 1 + random() * 100000 FROM generate_series(%s, %s, interval
 def measure_cluster_year_bytes(clusters: int = 20) -> int:
     """Return by how much a cluster-year grows the tables and their indexes. Everything is rolled back.
 
-    Each cluster starts instances in every hour, sleeps every night, is resized once, and has a log archive. The space of
-    the rows that folding deletes does not count, because the following months reuse it.
+    Each cluster starts instances in every hour, sleeps every night, is resized once, and has a log archive. The space
+    of the rows that folding deletes does not count, because the following months reuse it.
     """
     with transaction.atomic():
         before = _measure_bytes(*KEPT)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, date
-from itertools import batched, pairwise
+from itertools import pairwise
 from uuid import UUID
 
 from django.db import transaction
@@ -42,8 +42,9 @@ def fold_final_periods() -> None:
 def fold_period(*, period: Period) -> None:
     """Fold a final period, and mark it if no resource was left out."""
     unfolded = _select_unfolded(period)
-    for resource_ids in batched(unfolded.order_by("organization_id").values_list("pk", flat=True), BATCH):
-        _fold_batch(period, resource_ids)
+    resource_ids = list(unfolded.order_by("organization_id").values_list("pk", flat=True))
+    for start in range(0, len(resource_ids), BATCH):
+        _fold_batch(period, resource_ids[start : start + BATCH])
     if not unfolded.exists():
         _select_due().filter(month=period.month).update(folded_at=Now())
 
