@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from common.errors import EntitlementExceeded, InvalidRequest
+from common.errors import Conflict, EntitlementExceeded, InvalidRequest
 
 
 class LimitReached(EntitlementExceeded):
@@ -13,3 +13,13 @@ class CouponNotUsable(InvalidRequest):
     """No coupon has this code, or the organization cannot redeem it."""
 
     code = "coupon_not_usable"
+class InvoiceFinal(Conflict):
+    """The action needs a draft."""
+
+    code = "invoice_final"
+
+
+class NumbersHeld(Conflict):
+    """Nothing is numbered until an operator has confirmed the last number."""
+
+    code = "numbers_held"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import Plan, Subscription
+from billing.models import Coupon, LimitException, PriceBook, Plan, Subscription
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
@@ -42,6 +42,9 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     make_invitation(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    PriceBook.objects.create(plan_id="team", currency="EUR")
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
+    LimitException.objects.create(organization=alice.organization, max_members=60)
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
     make_orphan(alice)
