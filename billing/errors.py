@@ -2,24 +2,50 @@
 
 from __future__ import annotations
 
-from common.errors import Conflict, EntitlementExceeded, InvalidRequest
+from common.errors import Conflict, ControlPlaneError, EntitlementExceeded, InvalidRequest, NotFound, Temporary
 
 
 class LimitReached(EntitlementExceeded):
     """A plan limit has been reached. The details contain `limit` and `used`."""
 
 
-class CouponNotUsable(InvalidRequest):
-    """No coupon has this code, or the organization cannot redeem it."""
-
-    code = "coupon_not_usable"
 class InvoiceFinal(Conflict):
     """The action needs a draft."""
 
     code = "invoice_final"
 
 
+class NoElectronicInvoice(NotFound):
+    """EN 16931 cannot express this invoice, or it is still a draft."""
+
+    code = "no_electronic_invoice"
+
+
+class PdfUnavailable(ControlPlaneError):
+    """This server cannot write PDFs until an operator acts."""
+
+    code = "pdf_unavailable"
+
+
 class NumbersHeld(Conflict):
     """Nothing is numbered until an operator has confirmed the last number."""
 
     code = "numbers_held"
+
+
+class InArrears(EntitlementExceeded):
+    """An invoice is still unpaid after the time that its warning stated."""
+
+    code = "in_arrears"
+
+
+class ProviderUnavailable(Temporary):
+    """The payment provider gave no usable answer, so a request to it may or may not have had its effect."""
+
+    code = "payment_provider_unavailable"
+
+
+class CouponNotUsable(InvalidRequest):
+    """No coupon has this code, or the organization cannot redeem it."""
+
+    code = "coupon_not_usable"

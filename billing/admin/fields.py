@@ -6,7 +6,7 @@ from typing import Any
 
 from django import forms
 
-from billing.pricing.money import is_currency, parse_amount, to_decimal
+from billing.pricing.money import is_currency, parse_money, to_decimal
 from common.errors import InvalidRequest
 
 
@@ -41,7 +41,7 @@ class AmountField(forms.Field):
         if not is_currency(self.currency):
             raise forms.ValidationError("An amount needs a currency.")
         try:
-            return parse_amount(text, self.currency)
+            return parse_money(text, self.currency)
         except InvalidRequest as error:
             raise forms.ValidationError(error.message) from error
 

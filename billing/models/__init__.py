@@ -1,9 +1,19 @@
 """Billing's tables. Amounts are integers in minor units."""
 
-from billing.models.accounts import BillingAccount
+from billing.models.accounts import BillingAccount, Seller
 from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
-from billing.models.meters import ClosedPeriod, InstanceCount, LateCount, Resource, UsageSpan
+from billing.models.meters import (
+    ClosedPeriod,
+    FoldedUsage,
+    InstanceCount,
+    InstanceCounter,
+    InstanceGap,
+    LateCount,
+    Resource,
+    UsageSpan,
+)
+from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
 from billing.models.prices import Coupon, Price, PriceBook, Redemption
 
@@ -15,18 +25,26 @@ __all__ = [
     "ClosedPeriod",
     "Coupon",
     "DraftProgress",
+    "FoldedUsage",
     "InstanceCount",
+    "InstanceCounter",
+    "InstanceGap",
     "Invoice",
     "InvoiceLine",
     "LateCount",
     "LimitException",
-    "PastSubscription",
     "NumberSeries",
+    "PastSubscription",
+    "Payer",
+    "Payment",
     "Plan",
     "Price",
     "PriceBook",
+    "ProviderEvent",
+    "Receivable",
     "Redemption",
     "Resource",
+    "Seller",
     "Subscription",
     "UnannouncedInvoice",
     "UsageSpan",

@@ -9,6 +9,9 @@ from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from billing.enums import ChargeKind, InvoiceKind, Meter, TaxCategory, choices_of
+from billing.pricing.periods import Period
+from billing.pricing.rating import Tier
+from billing.pricing.tax import TaxRule
 from tenants.models import OwnedByOrganization
 
 MAX_REASON_LENGTH = 150
@@ -54,6 +57,16 @@ class Invoice(OwnedByOrganization):
         return self.net + self.tax
 
     @property
+    def period(self) -> Period:
+        """The month that it is about."""
+        return Period(self.month)
+
+    @property
+    def tax_rule(self) -> TaxRule:
+        """How it is taxed."""
+        return TaxRule(TaxCategory(self.tax_category), self.tax_percent)
+
+    @property
     def is_final(self) -> bool:
         """Whether it has been issued."""
         return bool(self.number)
@@ -82,7 +95,7 @@ class InvoiceLine(OwnedByOrganization):
     description = models.CharField(max_length=200)
     since = models.DateTimeField()
     until = models.DateTimeField()
-    price_book = models.CharField(max_length=100, blank=True)
+    price_book = models.CharField(max_length=200, blank=True)
     meter = models.CharField(max_length=16, choices=choices_of(Meter), blank=True)
     size = models.CharField(max_length=32, blank=True)
     quantity = models.BigIntegerField(default=0)
@@ -96,6 +109,14 @@ class InvoiceLine(OwnedByOrganization):
 
     class Meta:
         ordering = ["position"]
+
+    def __str__(self) -> str:
+        return self.description
+
+    @property
+    def tier(self) -> Tier | None:
+        """The price rule of a line for usage."""
+        return Tier(self.above, self.price, self.per) if self.kind == ChargeKind.USAGE else None
 
 
 class DraftProgress(models.Model):

@@ -16,8 +16,8 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
-from common.errors import ControlPlaneError
 from billing.pricing.money import format_money
+from common.errors import ControlPlaneError
 from console import buttons
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
@@ -39,11 +39,11 @@ from console.labels import (
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
-from provisioning.selectors.costs import SizeOffer, SizeOffers
 from provisioning.enums import STEP_TITLES, StepKind, StepState
 from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail, OperationDetail
+from provisioning.selectors.costs import SizeOffer, SizeOffers
 from tenants.actor import Actor
 
 register = template.Library()

@@ -10,8 +10,7 @@ from django.db.models.functions import Now
 from provisioning import planner
 from provisioning import selectors as read
 from provisioning.enums import RELEASE_CHANGES, OperationKind, StepKind
-from provisioning.models import Cluster, Operation
-from provisioning.models import Size
+from provisioning.models import Cluster, Operation, Size
 from provisioning.services.limits import require_capacity_to_resize
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange

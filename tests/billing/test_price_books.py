@@ -77,9 +77,9 @@ def test_amounts_are_typed_in_major_units(site, currency, typed, stored):
 
 def test_a_bad_draft_is_refused_with_a_sentence(site):
     for prices, fields, sentence in (
-        ([{"price": "0.005"}], {}, "decimals"),
-        ([{"price": "-1"}], {}, "Give an amount"),
-        ([{"price": "9" * 30}], {}, "Give an amount"),
+        ([{"price": "0.005"}], {}, "Enter an amount"),
+        ([{"price": "-1"}], {}, "Enter an amount"),
+        ([{"price": "9" * 30}], {}, "Enter an amount"),
         ([{"per": 0}], {}, "greater than or equal to 1"),
         ([{"size": "smal"}], {}, "Select a valid choice"),
         ([{"meter": "storage"}], {}, "Only running time has a price by size."),

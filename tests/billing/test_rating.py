@@ -101,7 +101,9 @@ def test_a_line_is_rounded_once_and_half_up(terms, usage):
 
 @given(any_terms(), usages)
 def test_reductions_leave_the_shares_and_never_go_below_zero(terms, usage):
-    plain = replace(terms, prices=replace(terms.prices, commitment=0, discount_percent=0), trial_until=None, coupon=None)
+    plain = replace(
+        terms, prices=replace(terms.prices, commitment=0, discount_percent=0), trial_until=None, coupon=None
+    )
 
     def shares(terms):
         return [charge.shares for charge in rate(terms, usage, until=terms.until) if charge.shares]
