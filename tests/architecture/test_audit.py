@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from billing.models import Coupon
 from provisioning import services
 from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
@@ -78,6 +79,7 @@ FORMS: dict[str, dict[str, Any]] = {
         "plan_type": "small",
         "release": f"stable/{CURRENT_RELEASE}",
     },
+    "/billing/prices": {"code": "WELCOME20"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
@@ -153,6 +155,7 @@ def assert_one_event(events: list[AuditEvent], person: Person, response: Any) ->
 def ready(resources: TenantResources) -> TenantResources:
     """Return Acorn's resources, with a healthy cluster."""
     make_healthy(resources.cluster)
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
     return resources
 
 

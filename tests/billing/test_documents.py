@@ -2,19 +2,17 @@
 
 from datetime import timedelta
 from io import BytesIO
-from xml.etree import ElementTree
 
 import pytest
 from pypdf import PdfReader
 
 from billing.documents.einvoice import write_xml
-from billing.documents.pdf import convert_html, write_pdf
-from billing.errors import NoElectronicInvoice, PdfUnavailable
+from billing.documents.pdf import write_pdf
 from billing.models import BillingAccount, Seller
 from billing.services.corrections import add_adjustment, issue_credit_note
 from tenants.actor import SYSTEM
 from tests.billing import mustang
-from tests.billing.invoice_rows import make_draft, make_invoice
+from tests.billing.invoice_rows import make_invoice
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_resource, make_span
 from tests.factories import make_organization
 
@@ -78,6 +76,7 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     files |= {f"{name}.xml": write_xml(invoice).content for name, invoice in xmls.items()}
     files["kwd.pdf"] = write_pdf(bill("KWD", country="KW")).content
     from pathlib import Path
+
     folder = Path("/tmp/docs-mustang/out")
     folder.mkdir(exist_ok=True)
     for name, content in files.items():
