@@ -13,6 +13,11 @@ from iso4217 import Currency
 from common.errors import InvalidRequest
 
 
+def is_currency(code: str) -> bool:
+    """Return whether ISO 4217 has money with this code. It also lists metals and test codes, without a minor unit."""
+    return any(currency.code == code and currency.exponent is not None for currency in Currency)
+
+
 def count_decimals(currency: str) -> int:
     """Return the digits of the minor unit, by ISO 4217: 2 for EUR, 0 for JPY, 3 for KWD."""
     return Currency(currency).exponent or 0

@@ -13,8 +13,20 @@ _MAX_USED_DECIMALS = 2
 # Stripe applies the minimum of the account's own currency, so it may still refuse a slightly larger amount.
 _MINIMUMS = {
     **dict.fromkeys(("AUD", "BRL", "CAD", "CHF", "EUR", "INR", "NZD", "SGD", "USD"), "0.50"),
-    **{"AED": "2", "CZK": "15", "DKK": "2.50", "GBP": "0.30", "HKD": "4", "HUF": "175", "JPY": "50"},
-    **{"MXN": "10", "MYR": "2", "NOK": "3", "PLN": "2", "RON": "2", "SEK": "3", "THB": "10"},
+    "AED": "2",
+    "CZK": "15",
+    "DKK": "2.50",
+    "GBP": "0.30",
+    "HKD": "4",
+    "HUF": "175",
+    "JPY": "50",
+    "MXN": "10",
+    "MYR": "2",
+    "NOK": "3",
+    "PLN": "2",
+    "RON": "2",
+    "SEK": "3",
+    "THB": "10",
 }
 
 

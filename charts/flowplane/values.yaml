@@ -102,6 +102,8 @@ options:
   # How long an invoice stays a draft, and how long after that it is due.
   billingReviewHours: 72
   billingDueDays: 14
+  # The currency of the starting prices, and of organizations without their own. Empty: EUR.
+  billingCurrency: ""
   # How long an access token is valid.
   tokenLifetimeSeconds: 43200
   # Whether users may enable two-factor authentication.

@@ -25,7 +25,14 @@ from console.forms import (
     size_choices,
     size_label,
 )
-from console.views.common import call_service, offer_sizes, organization_page, preview_change, renew_generation, status_of
+from console.views.common import (
+    call_service,
+    offer_sizes,
+    organization_page,
+    preview_change,
+    renew_generation,
+    status_of,
+)
 from provisioning import policy, selectors, services
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail

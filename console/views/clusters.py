@@ -19,7 +19,14 @@ from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
 from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
-from console.views.common import call_service, offer_sizes, organization_page, preview_change, renew_generation, status_of
+from console.views.common import (
+    call_service,
+    offer_sizes,
+    organization_page,
+    preview_change,
+    renew_generation,
+    status_of,
+)
 from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
 from provisioning.enums import ConditionType, OperationKind, StepKind, StepState, is_true

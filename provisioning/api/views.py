@@ -29,8 +29,8 @@ from provisioning.api.base import (
 )
 from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
 from provisioning.errors import NoEndpointYet
-from provisioning.spec import ClusterRequest
 from provisioning.selectors.costs import size_offers
+from provisioning.spec import ClusterRequest
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from billing.models import Budget
+from billing.models import Budget, Coupon
 from provisioning import services
 from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
@@ -83,6 +83,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
     "/budget/question": {"dismiss": ""},
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
+    "/billing/prices": {"code": "WELCOME20"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
@@ -160,6 +161,7 @@ def assert_one_event(events: list[AuditEvent], person: Person, response: Any) ->
 def ready(resources: TenantResources) -> TenantResources:
     """Return Acorn's resources, with a healthy cluster."""
     make_healthy(resources.cluster)
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
     return resources
 
 

@@ -1,7 +1,6 @@
 """Mustang, the reference validator of Factur-X. It checks PDF/A with veraPDF, and the XML by the rules of EN 16931."""
 
 import hashlib
-import re
 import subprocess
 
 from embedded.files import file_lock
@@ -36,4 +35,6 @@ def validate(folder):
     """Validate all files in the folder with one start of Java."""
     java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-jar", provide_jar()]
     action = ["--action", "validateExpectValid", "--directory", folder, "--no-notices", "--disable-file-logging"]
-    return subprocess.run([*java, *action], cwd=folder.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+    return subprocess.run(
+        [*java, *action], cwd=folder.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    ).stdout

@@ -111,6 +111,13 @@ def test_value_must_be_an_allowed_choice() -> None:
         environment(FORMAT="xml").one_of("FORMAT", ("text", "json"))
 
 
+@pytest.mark.parametrize("value", ["EURO", "€", "XAU"])
+def test_a_currency_is_a_code_of_iso_4217(value: str) -> None:
+    assert environment(CURRENCY="chf").currency("CURRENCY", "EUR") == "CHF"
+    with pytest.raises(ImproperlyConfigured, match="three letters"):
+        environment(CURRENCY=value).currency("CURRENCY", "EUR")
+
+
 def test_a_flag_is_on_or_off() -> None:
     assert environment(MFA="off").flag("MFA", "on") is False
     with pytest.raises(ImproperlyConfigured, match="on, off"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import BillingAccount, Plan, Seller, Subscription
+from billing.models import BillingAccount, Coupon, LimitException, Plan, PriceBook, Seller, Subscription
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
@@ -43,6 +43,9 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     make_invitation(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    PriceBook.objects.create(plan_id="team", currency="EUR")
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
+    LimitException.objects.create(organization=alice.organization, max_members=60)
     BillingAccount.objects.create(organization=alice.organization, currency="EUR")
     Seller.objects.create(legal_name="Platform team", country="DE")
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
