@@ -6,6 +6,7 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
-        from billing.services import invoice_mails  # noqa: PLC0415 - it imports models
+        from billing.services import invoice_mails, payment_mails  # noqa: PLC0415 - they import models
 
         invoice_mails.register_topics()
+        payment_mails.register_topics()

@@ -330,7 +330,7 @@ LOGGING = {
     "formatters": {"line": {"()": "config.observability.LineFormatter", "as_json": LOG_FORMAT == "json"}},
     "handlers": {"stderr": {"class": "logging.StreamHandler", "formatter": "line"}},
     "root": {"handlers": ["stderr"], "level": "INFO"},
-    "loggers": {"django.server": {"handlers": ["stderr"], "propagate": False}},
+    "loggers": {"django.server": {"handlers": ["stderr"], "propagate": False}, "stripe": {"level": "WARNING"}},
 }
 
 USE_TZ = True

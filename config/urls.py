@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.contrib import admin
 from django.urls import include, path
 
+from billing.api.events import stripe_event
 from config import health, metrics
 
 urlpatterns = [
@@ -13,6 +14,7 @@ urlpatterns = [
     path("metrics", metrics.metrics, name="metrics"),
     path("api/v1/", include("config.api_urls")),
     path("", include("tenants.api.token_urls")),
+    path("stripe/events", stripe_event, name="stripe_event"),
     path("operator/", admin.site.urls),
     path("accounts/", include("console.account_urls")),
     path("", include("console.urls")),

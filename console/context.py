@@ -16,6 +16,7 @@ from django.urls import reverse
 from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
+from billing.selectors.arrears import load_arrears_notice
 from console.navigation import Link, account_links, organization_links
 from console.times import zone_named
 from provisioning import selectors as fleet
@@ -38,6 +39,7 @@ class PageFrame:
         with transaction.atomic(savepoint=False):
             self.actor: Actor = request.META.get(VIEW_ACTOR_KEY) or actor_of(request)
             self.organizations = _disambiguate_names(selectors.organizations_of(self.actor))
+            self.arrears = self.actor.organization_id and load_arrears_notice(self.actor.organization_id)
 
     @property
     def organization(self) -> Any:

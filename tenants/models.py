@@ -272,6 +272,8 @@ class MailKind(models.TextChoices):
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
     INVOICE_ISSUED = "invoice_issued"
+    INVOICE_OVERDUE = "invoice_overdue"
+    CHARGE_FAILED = "charge_failed"
 
 
 class OutgoingMail(models.Model):

@@ -1,5 +1,5 @@
 """The operator site's pages for billing. Importing a module registers its pages."""
 
-from billing.admin import accounts, adjustments, invoices, numbers, plans
+from billing.admin import accounts, adjustments, invoices, numbers, payments, plans, receivables
 
-__all__ = ["accounts", "adjustments", "invoices", "numbers", "plans"]
+__all__ = ["accounts", "adjustments", "invoices", "numbers", "payments", "plans", "receivables"]

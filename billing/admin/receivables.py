@@ -107,7 +107,9 @@ class ReceivableAdmin(OperatorAdmin):
         actions = {"transfer": "Record a bank transfer", "write-off": "Write off"} if row.balance else {}
         if row.balance > 0 and row.warned_at:
             actions["more-time"] = "Grant more time"
-        links = [link(reverse(f"admin:billing_receivable_{name}", args=[row.pk]), text) for name, text in actions.items()]
+        links = [
+            link(reverse(f"admin:billing_receivable_{name}", args=[row.pk]), text) for name, text in actions.items()
+        ]
         links.append(link(list_of(Payment, q=row.invoice.number), "Show payments"))
         return format_html_join(" · ", "{}", zip(links, strict=True))
 

@@ -192,7 +192,9 @@ def _read_charge(intent: stripe.PaymentIntent) -> CardPayment:
 def _read_refund(refund: stripe.Refund) -> CardPayment:
     amount = -stripe_amounts.from_stripe(refund.amount, refund.currency.upper())
     if refund.status in ("failed", "canceled"):
-        return CardPayment(refund.id, amount, PaymentOutcome.FAILED, getattr(refund, "failure_reason", None) or "failed")
+        return CardPayment(
+            refund.id, amount, PaymentOutcome.FAILED, getattr(refund, "failure_reason", None) or "failed"
+        )
     return CardPayment(refund.id, amount, PaymentOutcome.SUCCEEDED)
 
 

@@ -47,7 +47,7 @@ def grant_time(*, actor: Actor, organization_id: UUID, until: datetime, now: dat
     if not deadlines:
         raise Conflict("This organization has not been warned of any unpaid invoice, so it has no deadline.")
     if until <= (earliest := max(now, min(deadlines))):
-        raise InvalidRequest(f"Choose a day after {earliest:%Y-%m-%d}.", field="until")
+        raise InvalidRequest(f"Choose a day after {earliest:%Y-%m-%d}.")
     warned.filter(restricted_from__lt=until).update(restricted_from=until)
     organization, changes = Organization.objects.get(pk=organization_id), {"restricted_from": (min(deadlines), until)}
     audit.record(actor, action="operator.arrears.time_granted", target=organization, changes=changes)

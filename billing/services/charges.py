@@ -136,7 +136,9 @@ class InvoiceCollector:
         self._reload()
 
     def _list_card_payments(self, outcome: PaymentOutcome) -> list[Payment]:
-        return [row for row in self._invoice.payments.all() if (row.method, row.outcome) == (PaymentMethod.CARD, outcome)]
+        return [
+            row for row in self._invoice.payments.all() if (row.method, row.outcome) == (PaymentMethod.CARD, outcome)
+        ]
 
     def _reload(self) -> None:
         self._invoice = query_balances().prefetch_related("payments").get(pk=self._invoice.pk)

@@ -1,4 +1,4 @@
-"""Payments that need no provider: what operators record, and what is too small to charge.
+"""Payments that operators record, and what all writers of payments share.
 
 Every writer of payments holds `lock_invoices`, so a balance that it has read stays true until it commits.
 """
@@ -42,10 +42,10 @@ def record_transfer(*, actor: Actor, invoice_id: UUID, amount: int, reference: s
     """
     invoice = _get_unsettled(invoice_id)
     if invoice.balance > 0 and amount <= 0:
-        raise InvalidRequest("Enter the amount that arrived, which is more than 0.", field="amount")
+        raise InvalidRequest("Enter the amount that has arrived, which is more than 0.", field="amount")
     if invoice.balance < 0 and not invoice.balance <= amount < 0:
         owed = format_money(-invoice.balance, invoice.currency)
-        raise InvalidRequest(f"The buyer is owed {owed}. Enter at most that, with a minus sign.", field="amount")
+        raise InvalidRequest(f"The buyer is owed {owed}. Enter what was sent back, up to that.", field="amount")
     payment = build_payment(invoice, PaymentMethod.BANK_TRANSFER, amount, reference)
     payment.save(force_insert=True)
     audit.record(actor, action="operator.payment.transfer_recorded", target=payment, changes=describe_payment(payment))

@@ -93,6 +93,15 @@ signIn:
     # Whether only operators may sign in with a password or passkey.
     only: false
 
+# Payment by card, which docs/payments.md explains. Without it, invoices are allocated to cost centres.
+stripe:
+  enabled: false
+  # Secret with secret-key and webhook-secret. Only web and clock get it.
+  existingSecret: flowplane-stripe
+  secretKeys: {secretKey: secret-key, webhookSecret: webhook-secret}
+  # How long after the warning of an overdue invoice an organization can still create clusters.
+  graceDays: 14
+
 # Accepted but ignored.
 offering: ""
 
@@ -335,6 +344,8 @@ networkPolicy:
   backupStore: {peers: [], port: 443}
   # The provider of signIn.oidc, with its token and UserInfo endpoints.
   oidc: {peers: [], port: 443}
+  # api.stripe.com, if stripe.enabled is true.
+  stripe: {peers: [], port: 443}
   # The clusters' own addresses, where web asks their views: the edge proxies of all regions. For node ports, endPort
   # makes port the first of a range.
   engines: {peers: [], port: 443, endPort: 0}

@@ -12,6 +12,7 @@ from django.conf import settings
 from django.db.models import Count, Max, Model, Q
 
 from billing import entitlements
+from billing.selectors.arrears import refuse_if_in_arrears
 from common.errors import NotFound
 from provisioning import layouts, planner, policy
 from provisioning import selectors as read
@@ -84,6 +85,7 @@ class Schedule:
 def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int | None = None) -> Cluster:
     """Validate a request and return the unsaved cluster. Locks the organization and region, so limits are exact."""
     actor.require(Permission.CLUSTERS_WRITE)
+    refuse_if_in_arrears(actor.organization)
     # Lock the organization before any region or backup, in the same order as restore tests.
     lock_organization(actor.organization)
     region, size, channel, release = region_choice.resolve_request(request, actor.organization)

@@ -33,6 +33,7 @@ pytestmark = pytest.mark.django_db
 WITHOUT_EVENT = {
     "/oauth/token": "changes nothing: tokens are not stored",
     "/organizations/switch": "changes nothing but the session",
+    "/stripe/events": "only brings a comparison with Stripe forward",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
@@ -45,6 +46,8 @@ WITHOUT_EVENT = {
 THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
+# These need Stripe: see tests/billing/payments/test_console.py.
+PAYING = ("/payment/card", "/payment/pay")
 
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
@@ -87,7 +90,7 @@ FORMS: dict[str, dict[str, Any]] = {
 
 def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
-    exempt = (*WITHOUT_EVENT, *ACCEPTING)
+    exempt = (*WITHOUT_EVENT, *ACCEPTING, *PAYING)
     routes = [route for route in all_routes(prefix) if route.pattern not in exempt]
     return [
         (method, route)

@@ -98,6 +98,10 @@ VARIANTS: dict[str, tuple[Values, Values]] = {
             networkPolicy={"oidc": {"peers": host("198.51.100.44")}},
         ),
     ),
+    "stripe": (
+        EXTERNAL,
+        external(stripe={"enabled": True}, networkPolicy={"stripe": {"peers": host("198.51.100.45")}}),
+    ),
     "open-network": (EXTERNAL, external(networkPolicy={"enabled": False}, rbac={"create": False})),
 }
 ALL: dict[str, Values] = {"external": EXTERNAL} | {name: values for name, (_, values) in VARIANTS.items()}

@@ -154,7 +154,7 @@ FORMER_ENGINE_SETTINGS = {"JAVA_HOME", "OFFERING"}
 
 def test_settings_are_known_and_complete(objects: list[Object]) -> None:
     known = set(re.findall(r'(?:env\.\w+|_store = env\.all_or_none)\(\s*"([A-Z0-9_]+)"', SETTINGS))
-    known |= set(re.findall(r'"((?:BACKUP_S3|OIDC)_[A-Z_]+)"', SETTINGS))
+    known |= set(re.findall(r'"((?:BACKUP_S3|OIDC|STRIPE)_[A-Z_]+)"', SETTINGS))
     needed = set(re.findall(r'env\.(?:text|web_address|fernet_keys)\("([A-Z0-9_]+)"\)', SETTINGS))
     for _, spec in pods(objects):
         for container in containers(spec):
@@ -207,6 +207,7 @@ def test_each_pod_reads_only_the_secrets_it_needs(objects: list[Object]) -> None
         assert ("tls.crt" in authority) is (is_reconciler or component == "web")
         assert "flowplane-backup-store" not in read or is_reconciler or component == "web"
         assert "flowplane-oidc" not in read or component == "web"
+        assert "flowplane-stripe" not in read or component in ("web", "clock")
 
 
 @pytest.mark.parametrize("web_secret", ["", "fewer-rights"])
@@ -436,6 +437,7 @@ REFUSED: list[tuple[Values, str]] = [
     ({"signIn": {"signUp": "open", "signUpDomains": ["corp.example"]}}, "signIn.signUp: is open, but"),
     ({"signIn": {"signUpDomains": ["*.corp.example"]}}, "/signIn/signUpDomains/0"),
     ({"signIn": {"oidc": {"enabled": True}}}, "signIn.oidc.issuer: is required"),
+    ({"stripe": {"enabled": True}}, "networkPolicy.stripe.peers: is required"),
     ({"signIn": {"oidc": {"only": True}}}, "signIn.oidc.only: needs"),
     ({"signIn": {"oidc": {"clientSecret": "x"}}}, "clientSecret"),
     ({"signIn": {"oidc": OIDC}}, "networkPolicy.oidc.peers: is required"),

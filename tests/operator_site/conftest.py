@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import BillingAccount, Plan, Seller, Subscription
+from billing.models import BillingAccount, Payer, Plan, Seller, Subscription
+from billing.services.receivables import take_in_invoices
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
 from tenants import services as tenancy
+from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail, User
 from tests.billing.invoice_rows import adjust, make_invoice
 from tests.conftest import WebClient
@@ -50,6 +52,8 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     make_orphan(alice)
     make_invoice(alice.organization)
     adjust(alice.organization, -500)
+    take_in_invoices(now=database_now())
+    Payer.objects.create(organization=alice.organization, customer_id="cus_1")
     Announcement.objects.create(text="Hello")
     stale_database.advance_sequence()
     return cluster

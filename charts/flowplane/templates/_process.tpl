@@ -100,12 +100,24 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_BACKUP_S3_ACCESS_KEY_FILE, value: {{ $folder }}/store-access-key}
   - {name: FLOWPLANE_BACKUP_S3_SECRET_KEY_FILE, value: {{ $folder }}/store-secret-key}
   {{- end }}
+  {{- if include "flowplane.usesStripe" . }}
+  - {name: FLOWPLANE_STRIPE_SECRET_KEY_FILE, value: {{ $folder }}/stripe-secret-key}
+  - {name: FLOWPLANE_STRIPE_WEBHOOK_SECRET_FILE, value: {{ $folder }}/stripe-webhook-secret}
+  {{- if hasKey $values.stripe "graceDays" }}
+  - {name: FLOWPLANE_ARREARS_GRACE_DAYS, value: {{ int64 $values.stripe.graceDays | quote }}}
+  {{- end }}
+  {{- end }}
   {{- if and (eq .component "backup") (include "flowplane.postgresImage" .root) }}
   - {name: FLOWPLANE_POSTGRES_BIN, value: /run/postgres-programs/bin}
   {{- end }}
   {{- if has .component (list "worker" "clock" "watch") }}
   - {name: FLOWPLANE_PULSE_FILE, value: /run/flowplane/pulse}
   {{- end }}
+{{- end }}
+
+{{/* Not empty for the processes that call Stripe. */}}
+{{- define "flowplane.usesStripe" -}}
+{{- if and (.root.Values.stripe).enabled (has .component (list "web" "clock")) }}true{{ end -}}
 {{- end }}
 
 {{/* Defaults are left out, because the earlier release that `web.image` may select rejects these settings. */}}
@@ -166,6 +178,13 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
             {{- if $oidc.withCa }}
             - {key: {{ ($oidc.secretKeys).ca | default "ca.crt" | quote }}, path: oidc-ca.crt}
             {{- end }}
+      {{- end }}
+      {{- if include "flowplane.usesStripe" . }}
+      - secret:
+          name: {{ $values.stripe.existingSecret | default "flowplane-stripe" | quote }}
+          items:
+            - {key: {{ ($values.stripe.secretKeys).secretKey | default "secret-key" | quote }}, path: stripe-secret-key}
+            - {key: {{ ($values.stripe.secretKeys).webhookSecret | default "webhook-secret" | quote }}, path: stripe-webhook-secret}
       {{- end }}
       {{- $hasAuthorityKey := or $isReconciler (eq .component "backup") }}
       {{- if or $hasAuthorityKey (eq .component "web") }}

@@ -51,6 +51,9 @@
 {{- fail "signIn.oidc.only: needs signIn.oidc.enabled." -}}
 {{- end -}}
 {{- end -}}
+{{- if and (.Values.stripe).enabled .Values.networkPolicy.enabled (not (.Values.networkPolicy.stripe).peers) -}}
+{{- fail "networkPolicy.stripe.peers: is required so that web and clock can reach Stripe." -}}
+{{- end -}}
 {{- if and .Values.ingress.enabled (not (and .Values.ingress.className (or .Values.ingress.tlsSecret .Values.ingress.externalTls))) -}}
 {{- fail "ingress: set className and tlsSecret. Passwords and tokens must not be sent unencrypted. If a load balancer holds the certificate, set ingress.externalTls instead of tlsSecret." -}}
 {{- end -}}

@@ -104,6 +104,9 @@ spec:
 {{- if ((.Values.signIn).oidc).enabled }}
 {{- $destinations = append $destinations (dict "name" "oidc" "target" (merge (dict) $policy.oidc (dict "port" 443)) "from" (list "web")) }}
 {{- end }}
+{{- if (.Values.stripe).enabled }}
+{{- $destinations = append $destinations (dict "name" "stripe" "target" (merge (dict) $policy.stripe (dict "port" 443)) "from" (list "web" "clock")) }}
+{{- end }}
 {{- if ($policy.engines).peers }}
 {{- $engines := merge (dict) $policy.engines (dict "port" 443) }}
 {{- if and $engines.endPort (lt (int $engines.endPort) (int $engines.port)) }}

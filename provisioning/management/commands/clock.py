@@ -13,7 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
-from billing.services import backup_storage, folding, invoice_mails, invoices
+from billing.services import arrears, backup_storage, collection, folding, invoice_mails, invoices, receivables
 from common import pulse
 from provisioning.periodic import (
     DuePoller,
@@ -42,6 +42,8 @@ SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
 INVOICES_EVERY_SECONDS = 60.0
+RECEIVABLES_EVERY_SECONDS = 30.0
+PAYMENTS_EVERY_SECONDS = 2.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 FOLDING_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
@@ -77,6 +79,9 @@ class Command(BaseCommand):
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),
             (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
+            (RECEIVABLES_EVERY_SECONDS, review_receivables),
+            (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
+            (RETENTION_EVERY_SECONDS, collection.delete_old_events),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
         ]
@@ -125,6 +130,23 @@ def _run_invoices() -> None:
 
 def _may_fold() -> bool:
     return folding.has_due() and not stale_database.is_stale()
+
+
+def review_receivables() -> None:
+    """Take in new invoices, and warn of overdue ones. A stale database may lack their payments."""
+    if not stale_database.is_stale():
+        now = database_now()
+        receivables.take_in_invoices(now=now)
+        arrears.warn_of_arrears(now=now)
+
+
+def are_payments_due() -> bool:
+    """Return whether a card may need a charge or a refund. A stale database may lack a bank transfer."""
+    return collection.has_due_payers() and not stale_database.is_stale()
+
+
+def _collect_payments() -> None:
+    collection.collect_due(now=database_now())
 
 
 def _run_task(task: Callable[[], object]) -> None:

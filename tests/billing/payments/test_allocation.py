@@ -1,0 +1,49 @@
+"""Without a provider, invoices are allocated to cost centres."""
+
+import pytest
+
+from billing.models import BillingAccount, Payment
+from billing.selectors.payments import list_organizations_in_arrears, load_payment_states
+from billing.services import collection, receivables
+from tenants.db_time import database_now
+from tests.billing.invoice_rows import make_draft
+from tests.billing.payments.steps import APRIL, credit, issue, state_of, warn
+
+pytestmark = pytest.mark.django_db
+
+
+def test_a_final_invoice_is_allocated_once_and_nobody_is_in_arrears(alice):
+    BillingAccount.objects.create(organization=alice.organization, currency="EUR", reference="CC-4711")
+    invoice, draft = issue(alice), make_draft(alice.organization, APRIL)
+    assert state_of(invoice) == ("Open", invoice.total)
+    assert list_organizations_in_arrears(database_now()) == []
+
+    assert (warn(), warn()) == (0, 0)
+
+    assert Payment.objects.values_list("method", "amount", "reference").get() == (
+        "allocation",
+        invoice.total,
+        "CC-4711",
+    )
+    assert (state_of(invoice), state_of(draft)) == (("Allocated", 0), ("Draft", 0))
+    assert not collection.has_due_payers()
+
+
+def test_credit_notes_reverse_the_allocation(alice):
+    invoice = issue(alice)
+    warn()
+    note = credit(invoice, 500)
+    warn()
+    assert (state_of(invoice), state_of(note)) == (("Allocated", 0), ("Issued", 0))
+    credit(invoice)
+    warn()
+    assert state_of(invoice) == ("Credited", 0)
+    assert sorted(Payment.objects.values_list("amount", flat=True)) == [500 - invoice.total, -500, invoice.total]
+
+
+def test_an_idle_clock_and_the_states_of_many_invoices_take_one_query_each(alice, django_assert_num_queries):
+    invoices, now = [issue(alice), issue(alice, APRIL)], database_now()
+    warn()
+    with django_assert_num_queries(2):
+        assert receivables.take_in_invoices(now=now) == 0
+        assert len(load_payment_states(invoices)) == 2

@@ -1,0 +1,118 @@
+"""Money moves once, whatever happens between two calls to Stripe."""
+
+from contextlib import suppress
+
+import pytest
+
+from billing.models import Payer, Payment
+from billing.services import payments
+from common.errors import Conflict
+from tenants.actor import SYSTEM
+from tests.billing.payments.steps import (
+    DAY,
+    DECLINES,
+    add_card,
+    after_call,
+    credit,
+    issue,
+    list_refunded,
+    list_taken,
+    restored_afterwards,
+    run_clock,
+    state_of,
+)
+
+pytestmark = pytest.mark.django_db
+
+# Both begin by listing cards and charges. A charge then creates, confirms and reads; a refund lists and creates.
+CHARGE_CALLS, REFUND_CALLS = range(5), range(4)
+
+
+class Killed(BaseException):
+    pass
+
+
+def crash_after(stripe, position):
+    """Kill a clock process before it sees an answer. The next one starts after the idempotency keys have expired."""
+
+    def kill():
+        raise Killed
+
+    with after_call(position, kill), pytest.raises(Killed):
+        run_clock()
+    stripe.idempotent_answers.clear()
+    run_clock(2 * DAY)
+
+
+def overtake_after(_stripe, position):
+    """Let a clock process stall until its claim has expired and another has done all the work."""
+    with after_call(position, lambda: run_clock(DAY / 24)) as overtaken:
+        run_clock()
+    assert overtaken
+
+
+@pytest.mark.parametrize("position", CHARGE_CALLS)
+@pytest.mark.parametrize("disturb", [crash_after, overtake_after])
+def test_a_disturbed_charge_is_made_once(stripe, alice, disturb, position):
+    invoice = issue(alice)
+    add_card(stripe, alice)
+    disturb(stripe, position)
+    assert (list_taken(stripe), state_of(invoice), Payment.objects.count()) == ([invoice.total], ("Paid", 0), 1)
+
+
+@pytest.mark.parametrize("position", REFUND_CALLS)
+@pytest.mark.parametrize("disturb", [crash_after, overtake_after])
+def test_a_disturbed_refund_is_made_once(stripe, alice, disturb, position):
+    invoice = issue(alice)
+    add_card(stripe, alice)
+    run_clock()
+    credit(invoice, 300)
+    disturb(stripe, position)
+    assert (list_refunded(stripe), state_of(invoice), Payment.objects.count()) == ([300], ("Paid", 0), 2)
+
+
+@pytest.mark.parametrize("position", CHARGE_CALLS)
+def test_either_the_transfer_or_the_card_pays(stripe, alice, position):
+    invoice = issue(alice)
+    add_card(stripe, alice)
+
+    def record_transfer():
+        with suppress(Conflict):
+            payments.record_transfer(actor=SYSTEM, invoice_id=invoice.pk, amount=invoice.total, reference="SEPA 7")
+
+    with after_call(position, record_transfer):
+        run_clock()
+    assert (state_of(invoice), Payment.objects.count()) == (("Paid", 0), 1)
+    assert list_taken(stripe) == ([] if position < 3 else [invoice.total])
+
+
+def test_a_restored_database_finds_the_charge_and_the_refund_that_it_lacks(stripe, alice):
+    invoice = issue(alice)
+    add_card(stripe, alice, DECLINES)
+    run_clock()
+    with restored_afterwards():
+        add_card(stripe, alice)
+        run_clock()
+        credit(invoice, 300)
+        run_clock()
+    stripe.idempotent_answers.clear()
+    run_clock(2 * DAY)
+    credit(invoice, 300)
+    run_clock(2 * DAY)
+    assert (list_taken(stripe), list_refunded(stripe), state_of(invoice)) == ([invoice.total], [300], ("Paid", 0))
+
+
+def test_a_database_that_lost_even_the_invoice_and_the_customer_does_not_charge_again(stripe, alice):
+    with restored_afterwards():
+        lost = issue(alice)
+        add_card(stripe, alice)
+        run_clock()
+    stripe.idempotent_answers.clear()
+    assert not Payer.objects.exists()
+
+    invoice = issue(alice)
+    add_card(stripe, alice)
+    run_clock()
+
+    assert invoice.pk != lost.pk
+    assert (len(stripe.list("customers")), list_taken(stripe), state_of(invoice)) == (1, [lost.total], ("Paid", 0))
