@@ -2,20 +2,95 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import datetime
+from uuid import UUID
 
 from django.db.models import F, Q, QuerySet
 
-from billing.models import Budget
+from billing.enums import BudgetAction
+from billing.models import Budget, BudgetThreshold
 from billing.pricing.periods import Period
+from billing.pricing.thresholds import BudgetRules, SleepOrder, Threshold, list_orders
+from billing.selectors.accounts import load_currencies
+from billing.selectors.forecast import Forecast, forecast_month
+from billing.selectors.statements import compute_statements
+from common.errors import NotFound
 from tenants.actor import Actor
 from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class ThresholdReport:
+    """A threshold in this month. It may be reached before the next evaluation fires it."""
+
+    rule: Threshold
+    fired_at: datetime | None
+    is_reached: bool
+
+
+@dataclass(frozen=True, slots=True)
+class BudgetReport:
+    """A budget, and how the month stands. `spent` and `forecast` are in the `billed_currency`."""
+
+    rules: BudgetRules
+    is_armed: bool
+    has_question: bool
+    thresholds: list[ThresholdReport]
+    billed_currency: str
+    spent: int
+    forecast: Forecast
+
+
+def report_budget(budget: Budget, now: datetime) -> BudgetReport:
+    """Compare a budget with the present figures, which are those of the usage page."""
+    key = budget.organization_id
+    statement, forecast = compute_statements([key], Period.at(now), now=now)[key], forecast_month(key, now)
+    thresholds = []
+    for row in budget.thresholds.all():
+        is_reached = row.rule.is_reached(budget.amount, spent=statement.net, forecast=forecast.net)
+        thresholds.append(ThresholdReport(row.rule, row.find_firing(now), is_reached or bool(row.find_firing(now))))
+    is_armed, has_question = budget.armed_at is not None, bool(list_open_questions(budget, now))
+    return BudgetReport(budget.rules, is_armed, has_question, thresholds, statement.currency, statement.net, forecast)
+
+
+def load_currency(organization_id: UUID, now: datetime) -> str:
+    """Return the currency that a budget must have."""
+    return load_currencies([organization_id])[organization_id]
 
 
 def find_budget(actor: Actor) -> Budget | None:
     """Return the organization's budget, if it has one."""
     actor.require(Permission.BILLING_READ)
-    return Budget.objects.for_organization(actor.organization).first()
+    return Budget.objects.for_organization(actor.organization).prefetch_related("thresholds").first()
+
+
+def get_budget(actor: Actor) -> Budget:
+    """Return the organization's budget. Raises `NotFound`."""
+    if (budget := find_budget(actor)) is None:
+        raise NotFound("This organization has no budget. You can set one in the console.")
+    return budget
+
+
+def list_open_questions(budget: Budget, now: datetime) -> list[BudgetThreshold]:
+    """Return the thresholds that have asked this month which clusters to suspend, and have no answer yet."""
+    asking = (row for row in budget.thresholds.all() if row.action == BudgetAction.ASK)
+    return [row for row in asking if row.find_firing(now) and row.answered_at is None]
+
+
+def list_sleep_orders(organization_id: UUID, now: datetime) -> list[SleepOrder]:
+    """Return the present and next times in which the organization's budget suspends development clusters."""
+    budget = list_armed_budgets().filter(organization_id=organization_id).prefetch_related("thresholds").first()
+    if budget is None or budget.armed_at is None:
+        return []
+    firings = ((row.rule.action, row.find_firing(now)) for row in budget.thresholds.all())
+    in_force = [(action, max(fired_at, budget.armed_at)) for action, fired_at in firings if fired_at]
+    return list_orders(budget.rules, in_force, now=now, month_ends=Period.at(now).until)
+
+
+def list_armed_budgets() -> QuerySet[Budget]:
+    """Return the budgets that may suspend development clusters."""
+    return Budget.objects.filter(armed_at__isnull=False)
 
 
 def list_organizations_over_budget(now: datetime) -> QuerySet[Budget]:

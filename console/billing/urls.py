@@ -4,13 +4,20 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import details, downloads, invoices, payment, prices
+from console.billing import budgets, details, downloads, invoices, payment, prices
 
 urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
     path("payment", payment.payment_page, name="billing_payment"),
     path("payment/card", payment.enter_card, name="billing_card"),
     path("payment/pay", payment.pay_now, name="billing_pay"),
+    path("budget", budgets.budget_page, name="budget"),
+    path("budget/edit", budgets.budget_edit, name="budget_edit"),
+    path("budget/simulation", budgets.budget_simulation, name="budget_simulation"),
+    path("budget/arm", budgets.budget_arm, name="budget_arm"),
+    path("budget/disarm", budgets.budget_disarm, name="budget_disarm"),
+    path("budget/remove", budgets.budget_remove, name="budget_remove"),
+    path("budget/question", budgets.budget_question, name="budget_question"),
     path("billing-details", details.billing_details, name="billing_details"),
     path("invoices/<uuid:invoice_id>/pdf", downloads.invoice_pdf, name="invoice_pdf"),
     path("invoices/<uuid:invoice_id>/xml", downloads.invoice_xml, name="invoice_xml"),
