@@ -273,6 +273,8 @@ class MailKind(models.TextChoices):
     WELL_AGAIN = "well_again"
     BUDGET_THRESHOLD = "budget_threshold"
     INVOICE_ISSUED = "invoice_issued"
+    INVOICE_OVERDUE = "invoice_overdue"
+    CHARGE_FAILED = "charge_failed"
 
 
 class OutgoingMail(models.Model):

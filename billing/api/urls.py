@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import accounts, budgets, downloads, invoices, prices
+from billing.api import accounts, budgets, downloads, invoices, payments, prices
 
 urlpatterns: list[URLPattern] = [
     path("invoices", invoices.InvoicesView.as_view()),
     path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
+    path("payments", payments.PaymentsView.as_view()),
     path("budget", budgets.BudgetView.as_view()),
     path("account", accounts.AccountView.as_view()),
     path("invoices/<uuid:invoice_id>/pdf", downloads.InvoicePdfView.as_view()),

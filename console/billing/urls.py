@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import budgets, details, downloads, invoices, prices
+from console.billing import budgets, details, downloads, invoices, payment, prices
 
 urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
+    path("payment", payment.payment_page, name="billing_payment"),
+    path("payment/card", payment.enter_card, name="billing_card"),
+    path("payment/pay", payment.pay_now, name="billing_pay"),
     path("budget", budgets.budget_page, name="budget"),
     path("budget/edit", budgets.budget_edit, name="budget_edit"),
     path("budget/simulation", budgets.budget_simulation, name="budget_simulation"),
