@@ -16,7 +16,7 @@ from django.core.exceptions import PermissionDenied
 from django.http import HttpRequest, HttpResponse
 from django.http.response import HttpResponseBase
 from django.template.response import SimpleTemplateResponse, TemplateResponse
-from django.urls import reverse
+from django.urls import URLPattern, URLResolver, path, reverse
 
 from tenants.auth import second_factor
 from tenants.scoping import as_system
@@ -40,6 +40,17 @@ class OperatorSite(AdminSite):
         from provisioning.admin import fleet  # noqa: PLC0415 - that package registers its pages with this site
 
         return super().index(request, fleet.overview() | (extra_context or {}))
+
+    def get_urls(self) -> list[URLPattern | URLResolver]:
+        """Add the page that belongs to no model."""
+        return [path("revenue/", self.admin_view(self.revenue), name="revenue"), *super().get_urls()]
+
+    def revenue(self, request: HttpRequest) -> TemplateResponse:
+        """Show a month's revenue, usage and margin by region."""
+        from provisioning.admin import revenue  # noqa: PLC0415 - as above
+
+        context = self.each_context(request) | revenue.overview(request.GET.get("month"))
+        return TemplateResponse(request, "admin/revenue.html", context)
 
     def each_context(self, request: HttpRequest) -> dict[str, Any]:
         """Link to the console only for members: it would ask any other operator to create an organization."""

@@ -15,6 +15,7 @@ _OPERATOR_TARGETS = {
     "plantype": "a size",
     "pricebook": "a draft price book",
     "region": "a region",
+    "regioncost": "a region’s costs",
     "release": "an engine release",
     "seller": "the seller",
     "subscription": "the organization’s subscription",

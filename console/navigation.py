@@ -26,6 +26,7 @@ _ORGANIZATION_PAGES = (
     ("Clusters", "clusters", Permission.CLUSTERS_READ, ("cluster",)),
     ("Backups", "backups", Permission.CLUSTERS_READ, ("backup", "point_in_time")),
     ("Operations", "operations", Permission.CLUSTERS_READ, ("operation",)),
+    ("Usage and invoices", "usage", Permission.BILLING_READ, ("usage", "invoice", "billing_", "budget")),
     ("Members", "members", Permission.MEMBERS_READ, ("member", "ownership", "invitation_")),
     ("API credentials", "api_credentials", Permission.CREDENTIALS_READ, ("api_",)),
     ("Audit", "audit", Permission.AUDIT_READ, ("audit",)),

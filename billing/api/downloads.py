@@ -22,8 +22,8 @@ from tenants.api.queries import Query
 from tenants.api.strict import AnyMediaType, StrictView, accepts
 
 
-class ExportQuery(Query):
-    """The month of an export."""
+class MonthQuery(Query):
+    """Chooses a month."""
 
     month = serializers.CharField(default="", help_text="Such as 2026-11. The default is the running month.")
 
@@ -56,7 +56,7 @@ class UsageCsvView(DownloadView):
     """A month's charges for a spreadsheet."""
 
     @extend_schema(operation_id="get_usage_csv", responses={(200, CSV): OpenApiTypes.STR})
-    @accepts(ExportQuery)
+    @accepts(MonthQuery)
     def get(self, request: Request) -> HttpResponse:
         """Download a month's charges without tax, with one row for each cluster and charge."""
         return write_spreadsheet(export_month(actor_in(request), self.query["month"])).to_response()
@@ -66,7 +66,7 @@ class UsageFocusView(DownloadView):
     """A month's charges for a FinOps tool."""
 
     @extend_schema(operation_id="get_usage_focus", responses={(200, CSV): OpenApiTypes.STR})
-    @accepts(ExportQuery)
+    @accepts(MonthQuery)
     def get(self, request: Request) -> HttpResponse:
         """Download a month's charges without tax, in the columns of FOCUS 1.4."""
         return write_focus(export_month(actor_in(request), self.query["month"])).to_response()

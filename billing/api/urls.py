@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from billing.api import accounts, budgets, downloads, invoices, payments, prices
+from billing.api import accounts, budgets, downloads, invoices, payments, prices, usage
 
 urlpatterns: list[URLPattern] = [
+    path("usage", usage.UsageView.as_view()),
     path("invoices", invoices.InvoicesView.as_view()),
     path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
     path("payments", payments.PaymentsView.as_view()),

@@ -2,6 +2,7 @@
 
 from billing.models.accounts import BillingAccount, Seller
 from billing.models.budgets import Budget, BudgetThreshold
+from billing.models.costs import RegionCost
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import (
     ClosedPeriod,
@@ -43,6 +44,7 @@ __all__ = [
     "ProviderEvent",
     "Receivable",
     "Redemption",
+    "RegionCost",
     "Resource",
     "Seller",
     "Subscription",

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import budgets, details, downloads, invoices, payment, prices
+from console.billing import budgets, details, downloads, invoices, payment, prices, usage
 
 urlpatterns: list[URLPattern] = [
+    path("usage", usage.usage, name="usage"),
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
     path("payment", payment.payment_page, name="billing_payment"),
     path("payment/card", payment.enter_card, name="billing_card"),

@@ -17,16 +17,19 @@ from console.views.organization import member_limit
 from tenants import auth, selectors, services
 from tenants.actor import Actor
 from tenants.auth import sign_up
+from tenants.roles import Role, permissions_of
 from tenants.services.accounts import end_session
 
 
 @require_GET
 @user_page
 def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Redirect to the cluster list, a pending invitation, or the form for a first organization."""
+    """Redirect to the role's first page, a pending invitation, or the form for a first organization."""
     if actor.organization_id is None and (tokens := selectors.invitation_tokens_of(actor)):
         return redirect("console:invitation", tokens[0])
-    return redirect("console:clusters" if actor.organization_id else "console:organization_new")
+    if actor.organization_id is None:
+        return redirect("console:organization_new")
+    return redirect("console:usage" if actor.permissions == permissions_of(Role.BILLING) else "console:clusters")
 
 
 @require_http_methods(["GET", "POST"])
@@ -79,7 +82,7 @@ def invitation_accept(request: HttpRequest, actor: Actor, token: str) -> HttpRes
         return redirect("console:invitation", token)
     auth.switch_organization(request, organization.pk)
     messages.success(request, f"Welcome to {organization.name}.")
-    return redirect("console:clusters")
+    return redirect("console:home")
 
 
 @require_POST

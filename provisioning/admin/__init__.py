@@ -11,6 +11,17 @@ from provisioning.admin import (
     organizations,
     orphans,
     price_books,
+    revenue,
 )
 
-__all__ = ["announcements", "backups", "catalogue", "clusters", "operations", "organizations", "orphans", "price_books"]
+__all__ = [
+    "announcements",
+    "backups",
+    "catalogue",
+    "clusters",
+    "operations",
+    "organizations",
+    "orphans",
+    "price_books",
+    "revenue",
+]

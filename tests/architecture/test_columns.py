@@ -105,6 +105,7 @@ REASONS = {
     "billing.FoldedUsage.meter": "one of the meters",
     "billing.FoldedUsage.size": "copy of the size's slug",
     "billing.FoldedUsage.quantities": "integers: a meter's quantity on each day",
+    "billing.RegionCost.region": "chosen by an operator",
     "billing.Plan.slug": "written by an operator",
     "billing.Plan.name": "written by an operator",
     "billing.PriceBook.currency": "a currency's code",

@@ -24,6 +24,7 @@ from pyzeebe.proto import gateway_pb2_grpc
 import examples.order_fulfilment
 from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
+from tests.e2e.bills import download_bills
 from tests.e2e.canaries import (
     control_plane_files,
     files,
@@ -161,6 +162,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         for path in ("", "/operations", "/credentials", "/backups"):
             customer.api("GET", f"/clusters/{cluster_id}{path}")
         stack.manage("system", "reconcile", cluster_id, "--dry-run")
+        bills = download_bills(stack, customer)
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
     assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"
@@ -175,6 +177,8 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         "logs": files(stack.home.logs),
     }.items():
         assert find_canaries(control, chunks), f"the search of {name} finds nothing"
+    for name, content in bills:
+        assert b"watched" in content, f"{name} does not name the cluster"
     # The numbers of what was running are too short to search for, so the names of their fields stand in.
     counted = {"counts": '"subscriptions":', "counts of a response": "counted_at"}
     assert find_canaries(counted, manifests(stack.home))
@@ -196,6 +200,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         *find_canaries(canaries, monitor.chunks()),
         *find_canaries(canaries, control_plane_files(stack.home)),
         *find_canaries(canaries, iter(logs)),
+        *find_canaries(canaries | key_only, iter(bills)),
         *find_canaries(canaries | key_only, iter([("the metrics", metrics)])),
     ]
     assert found == []

@@ -4,7 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import BillingAccount, Coupon, LimitException, Payer, Plan, PriceBook, Seller, Subscription
+from billing.models import (
+    BillingAccount,
+    Coupon,
+    LimitException,
+    Payer,
+    Plan,
+    PriceBook,
+    RegionCost,
+    Seller,
+    Subscription,
+)
 from billing.services.receivables import take_in_invoices
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
@@ -13,6 +23,7 @@ from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail, User
 from tests.billing.invoice_rows import adjust, make_invoice
+from tests.billing.rows import NOVEMBER
 from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
@@ -57,6 +68,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     adjust(alice.organization, -500)
     take_in_invoices(now=database_now())
     Payer.objects.create(organization=alice.organization, customer_id="cus_1")
+    RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
     stale_database.advance_sequence()
     return cluster

@@ -1,0 +1,45 @@
+"""A month's lines: those of its invoice, or what an invoice would have if the month ended now."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
+
+from billing.enums import InvoiceKind
+from billing.models import Invoice, InvoiceLine
+from billing.pricing.periods import Period
+from billing.selectors.lines import build_lines
+from billing.selectors.statements import compute_statements
+
+
+@dataclass(frozen=True, slots=True)
+class BilledMonth:
+    """An organization's month. Without an `invoice`, its lines are not stored."""
+
+    currency: str
+    lines: list[InvoiceLine]
+    invoice: Invoice | None = None
+
+    @property
+    def net(self) -> int:
+        """The sum of the lines."""
+        return sum(line.amount for line in self.lines)
+
+
+def load_months(organization_ids: Collection[UUID], period: Period, *, now: datetime) -> dict[UUID, BilledMonth]:
+    """Return these organizations' months. The number of queries does not depend on theirs."""
+    invoices = Invoice.objects.filter(
+        organization_id__in=organization_ids, month=period.month, kind=InvoiceKind.INVOICE
+    )
+    months = {
+        invoice.organization_id: BilledMonth(invoice.currency, list(invoice.lines.all()), invoice)
+        for invoice in invoices.prefetch_related("lines")
+    }
+    if waiting := set(organization_ids) - set(months):
+        statements = compute_statements(waiting, period, now=now)
+        months |= {key: BilledMonth(statement.currency, []) for key, statement in statements.items()}
+        for line in build_lines([Invoice(organization_id=key) for key in waiting], statements):
+            months[line.organization_id].lines.append(line)
+    return months

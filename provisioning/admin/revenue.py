@@ -1,0 +1,104 @@
+"""The operator site's page with revenue, usage and margin by region. Billing knows neither regions nor sizes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from django import forms
+from django.conf import settings
+from django.contrib import admin
+from django.db.models import Field
+from django.http import HttpRequest
+from django.utils.text import capfirst
+
+from billing.admin.fields import AmountField
+from billing.enums import Meter
+from billing.models import RegionCost
+from billing.pricing.descriptions import METER_TITLES, describe_quantity
+from billing.pricing.money import format_money
+from billing.pricing.periods import Period
+from billing.selectors.budgets import list_organizations_over_budget
+from billing.selectors.payments import list_organizations_in_arrears
+from billing.selectors.revenue import NO_REGION, RegionRevenue, compute_cost, find_region_costs, sum_revenue
+from provisioning.models import Region, Size
+from tenants.admin.base import OperatorAdmin
+from tenants.db_time import database_now
+
+
+@admin.register(RegionCost)
+class RegionCostAdmin(OperatorAdmin):
+    """What regions cost, from which their margin follows."""
+
+    list_display = ("region", "month")
+    ordering = ("region", "-month")
+    may_add = may_change = may_delete = True
+
+    def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
+        """Offer the regions as a choice, and take amounts in major units."""
+        if db_field.name == "region":
+            return forms.ChoiceField(choices=Region.objects.values_list("slug", "name"))
+        if db_field.name in ("fixed", "memory", "storage"):
+            currency = settings.BILLING_CURRENCY
+            return AmountField(currency, required=False, label=f"{capfirst(db_field.verbose_name)}, in {currency}")
+        return super().formfield_for_dbfield(db_field, request, **kwargs)
+
+
+@dataclass(frozen=True, slots=True)
+class RevenueRow:
+    """A region's figures as text. Cost and margin are empty where no operator has stated the cost."""
+
+    name: str
+    quantities: list[str]
+    revenue: str
+    cost: str = ""
+    margin: str = ""
+
+
+def overview(month: str | None) -> dict[str, Any]:
+    """Return the page's context. Raises `InvalidRequest` for a text that is no month."""
+    now = database_now()
+    period = min(Period.parse(month), Period.at(now)) if month else Period.at(now)
+    regions = sum_revenue(period, now)
+    return {
+        "title": f"Revenue in {period.month:%B %Y}",
+        "period": period,
+        "is_present": period == Period.at(now),
+        "currency": settings.BILLING_CURRENCY,
+        "meter_titles": METER_TITLES.values(),
+        "total": _format_amounts(sum((region.amounts for region in regions.values()), Counter())),
+        "rows": _build_rows(regions, period, now),
+        "over_budget": [
+            (
+                budget,
+                [format_money(amount, budget.currency) for amount in (budget.amount, budget.spent, budget.forecast)],
+            )
+            for budget in list_organizations_over_budget(now)
+        ],
+        "in_arrears": [
+            (arrears, format_money(arrears.outstanding, arrears.currency))
+            for arrears in list_organizations_in_arrears(now)
+        ],
+    }
+
+
+def _build_rows(regions: dict[str, RegionRevenue], period: Period, now: datetime) -> list[RevenueRow]:
+    names = dict(Region.objects.values_list("slug", "name")) | {NO_REGION: "Without usage"}
+    memory_mib = {size.slug: size.memory_mib * size.nodes for size in Size.objects.all()}
+    costs, currency = find_region_costs(period), settings.BILLING_CURRENCY
+    rows = []
+    for slug in sorted(regions.keys() | costs.keys(), key=lambda slug: (slug == NO_REGION, slug)):
+        used, figures = regions.get(slug, RegionRevenue()), []
+        if slug in costs:
+            cost = compute_cost(costs[slug], used, memory_mib, period, now)
+            figures = [format_money(amount, currency) for amount in (cost, used.amounts[currency] - cost)]
+        quantities = [describe_quantity(meter, used.sum_meter(meter)) for meter in Meter]
+        rows.append(RevenueRow(names.get(slug, slug), quantities, _format_amounts(used.amounts), *figures))
+    return rows
+
+
+def _format_amounts(amounts: Counter[str]) -> str:
+    by_currency = sorted(amounts.items()) or [(settings.BILLING_CURRENCY, 0)]
+    return " + ".join(format_money(amount, currency) for currency, amount in by_currency)
