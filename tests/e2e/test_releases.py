@@ -72,7 +72,7 @@ def change_release(stack, cluster, ledger, change, release):
     """Upgrade or downgrade while a client starts instances, and return the id of the backup that was taken first."""
     before = cluster.healthy()
     nodes = len(cluster.folder.nodes())
-    assert before[f"{change}s"] == [release]
+    assert release in before[f"{change}s"]
     preview = cluster.request(f"{change}?dry_run=true", release=release)
     assert (preview["reversible"], preview["interrupts_engine"]) == (True, nodes == 1)
 

@@ -106,6 +106,7 @@ CATALOGUE_MIGRATIONS = (
     "0026_engine_release_1_3",
     "0027_engine_release_1_4",
     "0029_engine_release_1_4_downgrades",
+    "0031_engine_release_1_5",
 )
 
 

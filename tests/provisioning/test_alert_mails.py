@@ -18,7 +18,6 @@ from tenants import services as tenancy
 from tenants.actor import PrincipalKind
 from tenants.models import AuditEvent, Membership, OutgoingMail, User
 from tests.conftest import web_role
-from tests.engine_releases import PREVIOUS_RELEASE
 from tests.provisioning.conftest import cluster_request, make_clusters
 
 pytestmark = pytest.mark.django_db
@@ -72,7 +71,7 @@ def test_a_subscriber_is_told_once_with_the_clusters_name_and_one_link(region, c
 
 
 def test_a_cluster_that_went_back_to_a_release_without_a_view_causes_no_mail(cluster):
-    Cluster.objects.update(attention=7, release=PREVIOUS_RELEASE)
+    Cluster.objects.update(attention=7, release="1.3.0")
     assert alert_mails.queue_due_mails() == 0
 
 
