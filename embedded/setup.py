@@ -48,7 +48,11 @@ FAULT_TOOLS = (
     Tool("/usr/sbin/nft", ("nftables",), "partitions that network"),
     Tool("strace", ("strace",), "slows a disk down in those tests"),
 )
-DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS)
+JAVA_TOOLS = (
+    Tool("mvn", ("maven",), "fetches OpenSearch for the tests of exports"),
+    Tool("javac", ("default-jdk-headless",), "runs it"),
+)
+DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *JAVA_TOOLS)
 TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
 
 

@@ -10,13 +10,9 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.alerts.alerts import Alerts
-from flowplane_engine.view.api.request import View
 from flowplane_engine.view.api.service import answer
-from flowplane_engine.view.follower import Follower
-from flowplane_engine.view.protocol import AlertSettings, LogRange, Progress, Question
-from flowplane_engine.view.repairs.runner import RepairRunner
-from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.parts import View
+from flowplane_engine.view.protocol import LogRange, Progress, Question, ViewSettings
 from flowplane_engine.view.store.database import measure_bytes, open_database, transaction
 from flowplane_engine.view.store.projection import Projection
 from flowplane_engine.view.times import HOUR, SECOND
@@ -56,12 +52,8 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
     with closing(open_database(folder / "view.db")) as database:
         now = _run_sample(database) + 10 * HOUR
         _copy_sample(database)
-        follower = Follower(
-            database, Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
-        )
-        stalls = StallFinder(database)
-        alerts = Alerts(database, follower, stalls, AlertSettings(str(folder / "webhooks.json"), 60, ()))
-        view = View(database, follower, stalls, RepairRunner(database, follower, _send_nothing), alerts)
+        progress = Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
+        view = View(database, progress, ViewSettings(str(folder)), _send_nothing)
         stalls_ms, stuck_ms = _time(view, "stalls"), _time(view, "instances?state=stuck")
         stuck = json.loads(answer(view, Question("GET", "stalls", b"", None)).body)["stuck_count"]
         pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}

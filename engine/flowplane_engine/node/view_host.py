@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import signal
 import socket
 import subprocess
@@ -61,8 +62,8 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        # Webhooks may have messages waiting, even if nothing is deployed.
-        self._is_needed = (settings.data / protocol.WEBHOOKS_FILE).exists()
+        # Webhooks and exports may have work, even if nothing is deployed.
+        self._is_needed = any((settings.data / it).exists() for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE))
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
@@ -190,17 +191,26 @@ class ViewHost:
     def _launch(self, connection: socket.socket) -> subprocess.Popen[bytes]:
         # These decide which packages it finds, so it needs the node's.
         flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
-        settings, origin = self._settings, f"{self._origin.timeline} {self._origin.backup}"
-        arguments = [str(settings.data / protocol.FOLDER), origin, str(settings.view_disk_bytes)]
-        webhooks_file = str(settings.data / protocol.WEBHOOKS_FILE)
-        alerts = protocol.AlertSettings(webhooks_file, settings.alert_delay_seconds, settings.webhook_networks)
-        arguments.append(msgspec.json.encode(alerts).decode())
+        settings = msgspec.json.encode(self._describe_settings()).decode()
         return subprocess.Popen(
-            [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, *arguments],
+            [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, settings],
             stdin=connection.fileno(),
             # Ctrl-C is for the node.
             process_group=0,
             preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
+        )
+
+    def _describe_settings(self) -> protocol.ViewSettings:
+        settings = self._settings
+        return protocol.ViewSettings(
+            data=str(settings.data),
+            max_bytes=settings.view_disk_bytes,
+            alert_delay_seconds=settings.alert_delay_seconds,
+            networks=settings.webhook_networks,
+            timeline=self._origin.timeline,
+            backup=self._origin.backup,
+            # An audience may end with /VERSION, which changes when its tokens are revoked.
+            cluster=re.sub("/[0-9]+$", "", settings.audience) or str(settings.data.resolve()),
         )
 
     async def _report_progress(self, channel: Channel) -> None:

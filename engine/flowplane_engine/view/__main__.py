@@ -16,7 +16,7 @@ import msgspec
 
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.process import ViewProcess
-from flowplane_engine.view.protocol import AlertSettings
+from flowplane_engine.view.protocol import FOLDER, ViewSettings
 from flowplane_engine.view.store.database import is_damage, open_database
 
 logger = logging.getLogger("flowplane_engine.view")
@@ -26,15 +26,15 @@ _NICENESS: Final = 5
 
 def main() -> None:
     """Run until the node closes the socket."""
-    folder, origin, max_bytes = Path(sys.argv[1]), sys.argv[2], int(sys.argv[3])
-    alert_settings = msgspec.json.decode(sys.argv[4], type=AlertSettings)
+    settings = msgspec.json.decode(sys.argv[1], type=ViewSettings)
+    folder = Path(settings.data) / FOLDER
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
     _give_way_to_node()
     try:
         # Not its parents: if the node's folder was deleted, it must stay so.
         folder.mkdir(mode=0o700, exist_ok=True)
-        database = open_database(folder / "view.db", origin)
-        asyncio.run(ViewProcess(database, max_bytes, alert_settings).run(socket.socket(fileno=sys.stdin.fileno())))
+        database = open_database(folder / "view.db", f"{settings.timeline} {settings.backup}")
+        asyncio.run(ViewProcess(database, settings).run(socket.socket(fileno=sys.stdin.fileno())))
     except Exception as error:  # noqa: BLE001 - a traceback may show workflow data
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))

@@ -73,6 +73,11 @@ class Follower:
         return ViewState.CURRENT if self.progress.now - self.as_of < _CURRENT_MS else ViewState.BEHIND
 
     @property
+    def is_complete(self) -> bool:
+        """Whether the file has all instances, as they were at `as_of`."""
+        return self.state in (ViewState.CURRENT, ViewState.BEHIND)
+
+    @property
     def positions(self) -> dict[int, int]:
         """The last record of each partition that is stored."""
         return {partition: projection.position for partition, projection in self._projections.items()}

@@ -10,14 +10,11 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view import protocol
-from flowplane_engine.view.alerts.alerts import Alerts
-from flowplane_engine.view.api.request import View
 from flowplane_engine.view.api.service import answer
 from flowplane_engine.view.channel import Channel
-from flowplane_engine.view.follower import MIN_SPARE_BYTES, Follower, ViewState
+from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
+from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
-from flowplane_engine.view.repairs.runner import RepairRunner
-from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.store import retention
 from flowplane_engine.view.store.database import measure_bytes, transaction
 from flowplane_engine.view.store.tallies import store_presence
@@ -35,11 +32,9 @@ _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 class ViewProcess:
     """Everything runs in one thread, on one connection to the file."""
 
-    def __init__(self, database: sqlite3.Connection, max_bytes: int, alert_settings: protocol.AlertSettings) -> None:
-        """History is deleted early to keep the file below `max_bytes`."""
+    def __init__(self, database: sqlite3.Connection, settings: protocol.ViewSettings) -> None:
         self._database = database
-        self._max_bytes = max_bytes
-        self._alert_settings = alert_settings
+        self._settings = settings
 
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
@@ -54,15 +49,12 @@ class ViewProcess:
 
     async def _work(self) -> None:
         view = await self._started
-        await asyncio.gather(view.follower.run(), view.repairs.run(), view.alerts.run(), self._keep_up(view))
+        parts = view.follower, view.repairs, view.alerts, view.exports
+        await asyncio.gather(*(part.run() for part in parts), self._keep_up(view))
 
     def _follow(self, progress: Progress) -> View:
         if not self._started.done():
-            follower = Follower(self._database, progress)
-            repairs = RepairRunner(self._database, follower, self._send_command)
-            stalls = StallFinder(self._database)
-            alerts = Alerts(self._database, follower, stalls, self._alert_settings)
-            self._started.set_result(View(self._database, follower, stalls, repairs, alerts))
+            self._started.set_result(View(self._database, progress, self._settings, self._send_command))
         view = self._started.result()
         view.follower.follow(progress)
         return view
@@ -107,9 +99,7 @@ class ViewProcess:
                 view.repairs.delete_old(now)
             # History goes long before the tables would have to.
             room = used_bytes + follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
-            await _run_in_steps(retention.make_room(self._database, min(self._max_bytes, room), now))
-            if follower.as_of:
-                view.stalls.find(follower.as_of)
+            await _run_in_steps(retention.make_room(self._database, min(self._settings.max_bytes, room), now))
             rounds += 1
 
 

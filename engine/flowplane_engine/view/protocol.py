@@ -12,15 +12,29 @@ MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
+EXPORTS_FILE: Final = "exports.json"
 SIGHTING_SECONDS: Final = 5.0
 
 
-class AlertSettings(msgspec.Struct, frozen=True):
-    """How long a stall lasts before its alert opens, and the networks that webhooks may reach besides public ones."""
+class ViewSettings(msgspec.Struct, frozen=True):
+    """What the view is started with.
 
-    webhooks_file: str
-    delay_seconds: int
-    networks: tuple[str, ...]
+    Attributes:
+        data: the node's data folder.
+        max_bytes: history is deleted early to keep the file below this.
+        alert_delay_seconds: how long a stall lasts before its alert opens.
+        networks: those that webhooks and exports may reach besides public ones.
+        timeline, backup: where the node's data comes from.
+        cluster: tells this cluster from others at the destination of an export.
+    """
+
+    data: str
+    max_bytes: int = 2**30
+    alert_delay_seconds: int = 60
+    networks: tuple[str, ...] = ()
+    timeline: int = 0
+    backup: str = ""
+    cluster: str = ""
 
 
 class LogRange(msgspec.Struct, frozen=True):

@@ -4,32 +4,26 @@ import json
 from urllib.parse import urlencode
 
 from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.alerts.alerts import Alerts
-from flowplane_engine.view.api.request import View
 from flowplane_engine.view.api.service import answer
-from flowplane_engine.view.follower import Follower
-from flowplane_engine.view.protocol import AlertSettings, LogRange, Progress, Question
-from flowplane_engine.view.repairs.runner import RepairRunner
-from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.parts import View
+from flowplane_engine.view.protocol import LogRange, Progress, Question, ViewSettings
 from flowplane_engine.view.store.database import open_database
 from flowplane_engine.view.store.projection import Projection
 from flowplane_engine.view.store.tallies import store_presence
 from tests.core.scenario import NOON, Scenario
 
+NO_FOLDER = ViewSettings("no/folder")
+
 
 class ViewScenario(Scenario):
     """Each command is one record. The view misses those during which `is_following` is false."""
 
-    def __init__(self, *files, now=NOON):
+    def __init__(self, *files, now=NOON, settings=NO_FOLDER):
         self.database = open_database(":memory:")
         self.projection = Projection(self.database)
         self.is_following = True
         self.position = 0
-        follower = Follower(self.database, Progress(now, True, {1: LogRange(1, 0, "")}, None, 2**40))
-        repairs = RepairRunner(self.database, follower, None)
-        stalls = StallFinder(self.database)
-        alerts = Alerts(self.database, follower, stalls, AlertSettings("no/webhooks.json", 60, ()))
-        self.view = View(self.database, follower, stalls, repairs, alerts)
+        self.view = View(self.database, Progress(now, True, {1: LogRange(1, 0, "")}, None, 2**40), settings, None)
         super().__init__(*files, now=now, checks_each_command=False)
 
     @property
@@ -53,9 +47,10 @@ class ViewScenario(Scenario):
         """Note that a worker has been connected for this long."""
         store_presence(self.database, job_type, name, self.now - seconds * 1000, self.now)
 
-    def request(self, path, scopes=None, method="GET", **parameters):
+    def request(self, path, scopes=None, method="GET", body=None, **parameters):
         self.view.follower.progress.now = self.view.follower.as_of = self.now
-        return answer(self.view, Question(method, f"{path}?{urlencode(parameters, doseq=True)}", b"", scopes))
+        target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
+        return answer(self.view, Question(method, target, content, scopes))
 
     def ask(self, path, **parameters):
         response = self.request(path, **parameters)

@@ -5,9 +5,10 @@ import time
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.alerts import deliveries, sender
+from flowplane_engine.view.alerts import deliveries
 from flowplane_engine.view.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
-from flowplane_engine.view.alerts.webhooks import Webhook, read_webhooks
+from flowplane_engine.view.alerts.webhooks import Webhook
+from flowplane_engine.view.secret_files import read_entries
 from flowplane_engine.view.store.database import open_database
 from tests.view.receiver import NETWORK, Receiver
 
@@ -102,7 +103,7 @@ def test_a_proxy_in_the_environment_is_not_used(database, receiver, monkeypatch)
 
 
 def test_a_silent_receiver_times_out(database, receiver, monkeypatch):
-    monkeypatch.setattr(sender, "_TIMEOUT_SECONDS", 0.2)
+    monkeypatch.setattr(deliveries, "_TIMEOUT_SECONDS", 0.2)
     assert "did not respond" in deliver(database, receiver.url("/slow"), TEST)[1][0][3]
 
 
@@ -117,5 +118,5 @@ def test_the_queue_and_the_log_are_bounded(database):
 
 def test_a_damaged_file_of_webhooks_is_reported_without_its_content(tmp_path, caplog):
     (tmp_path / "webhooks.json").write_text('[{"secret": "whsec_')
-    assert read_webhooks(tmp_path / "webhooks.json") == {}
+    assert read_entries(tmp_path / "webhooks.json", Webhook) == []
     assert caplog.messages == ["webhooks_lost reason=file_damaged"]

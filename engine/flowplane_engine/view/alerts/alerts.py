@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.alerts.deliveries import Deliveries
 from flowplane_engine.view.alerts.judge import Judge
-from flowplane_engine.view.alerts.webhooks import read_webhooks, write_webhooks
-from flowplane_engine.view.follower import ViewState
-from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.alerts.webhooks import Webhook
+from flowplane_engine.view.protocol import WEBHOOKS_FILE
+from flowplane_engine.view.secret_files import read_entries, write_entries
 from flowplane_engine.view.store.database import transaction
 from flowplane_engine.view.times import to_ms
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
-    from flowplane_engine.view.alerts.webhooks import Webhook
     from flowplane_engine.view.follower import Follower
-    from flowplane_engine.view.protocol import AlertSettings
-    from flowplane_engine.view.stalls.finder import StallFinder
+    from flowplane_engine.view.protocol import ViewSettings
+    from flowplane_engine.view.stalls.stall import Stall
 
-_MAX_INTERVAL_SECONDS: Final = 15.0
+# This is the view's only regular search. Lists mark their stuck tokens by its result.
+_MAX_INTERVAL_SECONDS: Final = 10.0
 _LOOKS_PER_DELAY: Final = 4
 _DELETION_SECONDS: Final = 3600.0
 
@@ -33,15 +33,20 @@ class Alerts:
     """The alerts, the webhooks by their ids, and their deliveries."""
 
     def __init__(
-        self, database: sqlite3.Connection, follower: Follower, stalls: StallFinder, settings: AlertSettings
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        settings: ViewSettings,
+        find_stalls: Callable[[int | None], list[Stall]],
     ) -> None:
-        self.settings = settings
-        self.judge = Judge(database, settings.delay_seconds)
+        self._file = Path(settings.data) / WEBHOOKS_FILE
+        self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
+        self.judge = Judge(database, settings.alert_delay_seconds)
         self.deliveries = Deliveries(database, settings.networks)
-        self.webhooks = read_webhooks(Path(settings.webhooks_file))
+        self.webhooks = {webhook.id: webhook for webhook in read_entries(self._file, Webhook)}
         self._database = database
         self._follower = follower
-        self._stalls = stalls
+        self._find_stalls = find_stalls
         self._senders: dict[str, asyncio.Task[None]] = {}
         self._have_changed = asyncio.Event()
 
@@ -63,16 +68,16 @@ class Alerts:
         await asyncio.gather(self._watch(), self._deliver(), self._delete_old())
 
     def _store(self, webhooks: dict[str, Webhook]) -> None:
-        write_webhooks(Path(self.settings.webhooks_file), list(webhooks.values()))
+        write_entries(self._file, list(webhooks.values()))
         self.webhooks = webhooks
         self._have_changed.set()
 
     async def _watch(self) -> None:
         follower = self._follower
         while True:
-            await asyncio.sleep(min(self.settings.delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS))
-            is_complete = follower.progress.is_current and follower.state in (ViewState.CURRENT, ViewState.BEHIND)
-            stalls = [*find_own_lag(follower), *(self._stalls.find(follower.as_of) if is_complete else ())]
+            await asyncio.sleep(self._interval_seconds)
+            is_complete = follower.progress.is_current and follower.is_complete
+            stalls = self._find_stalls(follower.as_of if is_complete else None)
             # One transaction, so that no alert changes without its messages.
             with transaction(self._database):
                 changed = self.judge.judge(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)

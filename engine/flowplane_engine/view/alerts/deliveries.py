@@ -12,15 +12,16 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.node.clock import read_wall_ms
-from flowplane_engine.view.alerts.addresses import parse_url
+from flowplane_engine.view.alerts.webhooks import MAX_WEBHOOKS
+from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.times import DAY, MINUTE, SECOND, to_datetime
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Collection, Sequence
 
-    from flowplane_engine.view.alerts.sender import Sender
     from flowplane_engine.view.alerts.webhooks import Webhook
+    from flowplane_engine.view.outbound.https import HttpsClient
 
 logger = logging.getLogger(__name__)
 
@@ -35,6 +36,7 @@ _MAX_REJECTIONS: Final = 5
 _TEMPORARY: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
 _KEPT_MS: Final = 30 * DAY
 _PAUSE_SECONDS: Final = 0.1
+_TIMEOUT_SECONDS: Final = 15.0
 
 # The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
 # machine's, by which a receiver checks the signature.
@@ -65,7 +67,7 @@ class Deliveries:
         database.executescript(_TABLES)
         self._database = database
         self._networks = networks
-        self._sender: Sender | None = None
+        self._client: HttpsClient | None = None
         self._has_work: dict[str, asyncio.Event] = {}
 
     def add(self, webhook: Webhook, kind: str, time: int, alert: dict[str, Any] | None = None) -> int:
@@ -122,14 +124,14 @@ class Deliveries:
     async def _send(self, webhook: Webhook, delivery: int) -> tuple[int | None, str | None]:
         """Return the receiver's status, and what went wrong."""
         # Only views that send something pay for HTTP and the trusted certificates.
-        from flowplane_engine.view.alerts.sender import NoResponse, Sender  # noqa: PLC0415
+        from flowplane_engine.view.outbound.https import HttpsClient, NoResponse  # noqa: PLC0415
 
-        self._sender = self._sender or Sender(self._networks)
+        self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"
         message_id, body = self._database.execute(query, (delivery,)).fetchone()
-        headers = webhook.sign(message_id, read_wall_ms() // SECOND, body)
+        headers = {"content-type": "application/json"} | webhook.sign(message_id, read_wall_ms() // SECOND, body)
         try:
-            status = await self._sender.post(parse_url(webhook.url), headers, body)
+            status, _ = await self._client.request("POST", parse_url(webhook.url), headers, body)
         except NoResponse as error:
             return None, str(error)
         if status < HTTPStatus.MULTIPLE_CHOICES:

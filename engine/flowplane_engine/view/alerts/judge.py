@@ -84,7 +84,7 @@ class Judge:
             stalls: what is stuck now.
             now: the engine's time.
             seconds: the time of a clock that never jumps.
-            is_complete: the view could look at all instances. Otherwise `stalls` has at most its own lag.
+            is_complete: the view could look at all instances. Otherwise `stalls` has at most what lags.
         """
         if not is_complete or self._watched_since is None:
             self._watched_since = seconds if is_complete else None

@@ -1,25 +1,19 @@
-"""The webhooks. Nothing could rebuild them, so they have a file of their own, outside the view's folder."""
+"""A webhook: where it leads, which alerts it wants, and how its messages are signed."""
 
 from __future__ import annotations
 
 import base64
 import hmac
-import logging
-import os
 import secrets
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 
-from flowplane_engine.files import rename_durably, sync
 from flowplane_engine.view.stalls.stall import Reason
 
-if TYPE_CHECKING:
-    from pathlib import Path
-
-logger = logging.getLogger(__name__)
-
 MAX_WEBHOOKS: Final = 10
+# Release 1.4.0 would take these in `reasons` for damage, and lose all webhooks after a downgrade.
+LATER_REASONS: Final = (Reason.LAGGING_EXPORT,)
 _SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - not a secret
 _SECRET_BYTES: Final = 32
 
@@ -34,15 +28,22 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
         default_factory=lambda: _SECRET_PREFIX + base64.b64encode(secrets.token_bytes(_SECRET_BYTES)).decode()
     )
     reasons: tuple[Reason, ...] = ()
+    later_reasons: tuple[str, ...] = ()
     processes: tuple[str, ...] = ()
     created_at: int
 
     def __repr__(self) -> str:
         return f"Webhook({self.id})"
 
+    @property
+    def all_reasons(self) -> tuple[str, ...]:
+        """The filter on reasons."""
+        return *self.reasons, *self.later_reasons
+
     def wants(self, reason: str, process_id: str | None) -> bool:
         """Return whether an alert passes both filters."""
-        return (not self.reasons or reason in self.reasons) and (not self.processes or process_id in self.processes)
+        reasons = self.all_reasons
+        return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
 
     def sign(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
         """Return the headers that Standard Webhooks defines."""
@@ -53,27 +54,3 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
             "webhook-timestamp": str(seconds),
             "webhook-signature": f"v1,{signature.decode()}",
         }
-
-
-def read_webhooks(file: Path) -> dict[str, Webhook]:
-    """Return the webhooks by their ids."""
-    try:
-        return {webhook.id: webhook for webhook in msgspec.json.decode(file.read_bytes(), type=list[Webhook])}
-    except FileNotFoundError:
-        return {}
-    except (msgspec.MsgspecError, UnicodeError):
-        logger.error("webhooks_lost reason=file_damaged")
-        return {}
-
-
-def write_webhooks(file: Path, webhooks: list[Webhook]) -> None:
-    """Replace the file, which only this user may read. Without webhooks there is none. Raises `OSError`."""
-    if not webhooks:
-        file.unlink(missing_ok=True)
-        sync(file.parent)
-        return
-    unfinished = file.with_suffix(".new")
-    with open(unfinished, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as output:
-        output.write(msgspec.json.encode(webhooks))
-    sync(unfinished)
-    rename_durably(unfinished, file)

@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final, Literal
 
 import msgspec
 
-from flowplane_engine.view.alerts.addresses import is_allowed, parse_url
 from flowplane_engine.view.alerts.deliveries import TEST
-from flowplane_engine.view.alerts.webhooks import MAX_WEBHOOKS, Webhook
-from flowplane_engine.view.api.request import Input, Refused, not_found
+from flowplane_engine.view.alerts.webhooks import LATER_REASONS, MAX_WEBHOOKS, Webhook
+from flowplane_engine.view.api.request import Input, Refused, not_found, writing
 from flowplane_engine.view.api.rows import Listing, Page, read_rows
+from flowplane_engine.view.outbound.addresses import check_url, parse_url
 from flowplane_engine.view.stalls.stall import Reason
 from flowplane_engine.view.store.database import transaction
 from flowplane_engine.view.times import to_datetime
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from flowplane_engine.view.api.request import Json, Routes, ViewRequest
 
 _DELIVERY: Final = """
@@ -65,7 +62,7 @@ def _describe_webhook(request: ViewRequest, webhook: Webhook) -> Json:
         "name": webhook.name,
         # With many services, whoever knows the path may post there.
         "origin": f"https://{parse_url(webhook.url).authority}",
-        "reasons": webhook.reasons,
+        "reasons": webhook.all_reasons,
         "processes": webhook.processes,
         "created_at": to_datetime(webhook.created_at),
         **read_rows(request.database, _COUNTS, (webhook.id,))[0],
@@ -78,15 +75,6 @@ def _find_webhook(request: ViewRequest) -> Webhook:
     return webhook
 
 
-@contextmanager
-def _writing_webhooks() -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        detail = f"The webhooks cannot be stored: {error.strerror}. Nothing was changed. Check the cluster's disk."
-        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE") from None
-
-
 def _list_webhooks(request: ViewRequest) -> Json:
     request.read_query(Input)
     items = [_describe_webhook(request, webhook) for webhook in request.view.alerts.webhooks.values()]
@@ -96,19 +84,17 @@ def _list_webhooks(request: ViewRequest) -> Json:
 def _create_webhook(request: ViewRequest) -> Json:
     body, alerts = request.read_body(_NewWebhook), request.view.alerts
     try:
-        target = parse_url(body.url)
+        target = check_url(body.url, request.view.settings.networks)
     except ValueError as error:
         raise Refused(str(error)) from None
-    # A name's addresses may change, so those are checked at each attempt.
-    if target.is_address and not is_allowed(target.host, alerts.settings.networks):
-        raise Refused("The URL's address is not public. Use a public one, or ask an operator to allow its network.")
     if len(alerts.webhooks) >= MAX_WEBHOOKS:
         detail = f"A cluster has at most {MAX_WEBHOOKS} webhooks. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     webhook = Webhook(
         name=body.name.strip() or target.host,
         url=body.url,
-        reasons=tuple(dict.fromkeys(body.reasons)),
+        reasons=tuple(it for it in dict.fromkeys(body.reasons) if it not in LATER_REASONS),
+        later_reasons=tuple(it for it in LATER_REASONS if it in body.reasons),
         processes=tuple(dict.fromkeys(body.processes)),
         created_at=request.view.follower.progress.now,
     )
@@ -116,14 +102,14 @@ def _create_webhook(request: ViewRequest) -> Json:
     if any((other.name, other.url) == (webhook.name, webhook.url) for other in alerts.webhooks.values()):
         detail = "A webhook with this name and URL exists. Choose another name, or delete it to get a new secret."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
-    with _writing_webhooks():
+    with writing("webhooks"):
         alerts.add_webhook(webhook)
     return _describe_webhook(request, webhook) | {"secret": webhook.secret}
 
 
 def _delete_webhook(request: ViewRequest) -> Json:
     request.read_body(Input)
-    with _writing_webhooks():
+    with writing("webhooks"):
         request.view.alerts.delete_webhook(_find_webhook(request).id)
     return {}
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view.api.processes import list_processes
 from flowplane_engine.view.api.request import Input
 from flowplane_engine.view.api.rows import convert
-from flowplane_engine.view.stalls.own_lag import find_own_lag
 from flowplane_engine.view.times import MINUTE, to_datetime
 
 if TYPE_CHECKING:
@@ -41,12 +40,11 @@ _PLACE: Final = ("process_id", "process_name", "element_id", "element_name")
 
 def _list_stalls(request: ViewRequest, limit: int | None = None) -> Json:
     request.read_query(Input)
-    finder = request.view.stalls
-    stalls = [*find_own_lag(request.view.follower), *finder.find(request.now)]
+    stalls = request.view.find_stalls(request.now)
     return {
         "items": [describe_stall(stall) for stall in stalls[:limit]],
         "total": len(stalls),
-        "stuck_count": finder.count_instances(request.now),
+        "stuck_count": request.view.stalls.count_instances(request.now),
     }
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import re
 from collections.abc import Callable
+from contextlib import contextmanager
 from dataclasses import dataclass
 from enum import StrEnum
 from http import HTTPStatus
@@ -14,11 +15,9 @@ import msgspec
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Iterator
 
-    from flowplane_engine.view.alerts.alerts import Alerts
-    from flowplane_engine.view.follower import Follower
-    from flowplane_engine.view.repairs.runner import RepairRunner
-    from flowplane_engine.view.stalls.finder import StallFinder
+    from flowplane_engine.view.parts import View
 
 Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 Json: TypeAlias = dict[str, Any]
@@ -47,19 +46,18 @@ def not_found(detail: str) -> Refused:
     return Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
 
 
+@contextmanager
+def writing(things: str) -> Iterator[None]:
+    """Raise `Refused` if the block cannot write the file of these things."""
+    try:
+        yield
+    except OSError as error:
+        detail = f"The {things} cannot be stored: {error.strerror}. Nothing was changed. Check the cluster's disk."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE") from None
+
+
 class Input(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
     """Query parameters, or a body."""
-
-
-@dataclass(frozen=True, slots=True)
-class View:
-    """The parts of the view."""
-
-    database: sqlite3.Connection
-    follower: Follower
-    stalls: StallFinder
-    repairs: RepairRunner
-    alerts: Alerts
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from urllib.parse import parse_qs, unquote
 import msgspec
 
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.view.api import alerts, diagram, instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api import alerts, diagram, exports, instance, instances, overview, processes, repairs, waits
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
 from flowplane_engine.view.store.database import is_damage
@@ -22,7 +22,8 @@ from flowplane_engine.view.times import to_datetime
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.view.api.request import Routes, View
+    from flowplane_engine.view.api.request import Routes
+    from flowplane_engine.view.parts import View
     from flowplane_engine.view.protocol import Question
 
 logger = logging.getLogger(__name__)
@@ -36,6 +37,7 @@ ROUTES: Final[Routes] = {
     **waits.ROUTES,
     **repairs.ROUTES,
     **alerts.ROUTES,
+    **exports.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0

@@ -24,6 +24,7 @@ class Reason(StrEnum):
     NO_WORKER = "no_worker"
     UNMATCHED_MESSAGE = "unmatched_message"
     LONG_WAIT = "long_wait"
+    LAGGING_EXPORT = "lagging_export"
 
 
 class Place(NamedTuple):
@@ -75,7 +76,7 @@ class Stall:
     """What is stuck, why, and what to do.
 
     Attributes:
-        subject: the job type, the message's name, or the kind of incident.
+        subject: the job type, the message's name, the kind of incident, or the export's id.
         count: the tokens that it holds, or the messages.
     """
 

@@ -1,4 +1,4 @@
-"""Decides where a webhook may lead: to public addresses, and to the networks that an operator has named.
+"""Decides where a request may go: to public addresses, and to the networks that an operator has named.
 
 The ranges are listed here because the answer of `is_global` differs between releases of Python.
 """
@@ -32,7 +32,7 @@ _HOST_NAME: Final = re.compile(r"(?=.{1,253}$)([a-z0-9_-]{1,63}\.)*[a-z][a-z0-9-
 
 
 class Target(NamedTuple):
-    """The parts of a webhook's URL. The `path` includes the query, and is often a secret."""
+    """The parts of a URL. The `path` includes the query, and is often a secret."""
 
     host: str
     port: int
@@ -65,10 +65,18 @@ def parse_url(url: str) -> Target:
     if parts.scheme != "https":
         raise ValueError("The URL must begin with https://.")
     if "@" in parts.netloc or "#" in url:
-        raise ValueError("The URL must have no user, password or fragment. The signature identifies the sender.")
+        raise ValueError("The URL must have no user, password or fragment.")
     target = Target(parts.hostname or "", port, (parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
     if not port or "%" in target.host or not (target.is_address or _HOST_NAME.fullmatch(target.host)):
         raise ValueError("The URL's host or port is not valid.")
+    return target
+
+
+def check_url(url: str, networks: Iterable[str]) -> Target:
+    """Parse a new URL. A name's addresses may change, so those are checked at each request. Raises `ValueError`."""
+    target = parse_url(url)
+    if target.is_address and not is_allowed(target.host, networks):
+        raise ValueError("The URL's address is not public. Use a public one, or ask an operator to allow its network.")
     return target
 
 

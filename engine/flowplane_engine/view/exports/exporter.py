@@ -1,0 +1,185 @@
+"""Passes one export's records to its destination, page by page, and says how far it is behind."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import sqlite3
+import time
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.clock import read_wall_ms
+from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.view.exports.destination import ExportFailed
+from flowplane_engine.view.exports.records import PageReader
+from flowplane_engine.view.exports.search.server import SearchServer
+from flowplane_engine.view.stalls.stall import Reason, Stall
+from flowplane_engine.view.times import SECOND, describe_duration, to_datetime
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from flowplane_engine.view.exports.destination import Destination
+    from flowplane_engine.view.exports.exports import Export
+    from flowplane_engine.view.exports.journal import Journal
+    from flowplane_engine.view.follower import Follower
+    from flowplane_engine.view.protocol import ViewSettings
+
+logger = logging.getLogger(__name__)
+
+_IDLE_SECONDS: Final = 1.0
+_MAX_RETRY_SECONDS: Final = 60.0
+_CLEAN_UP_SECONDS: Final = 900.0
+# In a longer pause, a destination may have been replaced by an empty one without any request failing.
+_UNWATCHED_SECONDS: Final = 10.0
+_CURRENT_MS: Final = 10 * SECOND
+# In multiples of the alerts' delay, so five minutes by default.
+_MAX_LAG: Final = 5
+_UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
+_HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
+
+
+class ExportState(StrEnum):
+    """Whether the destination has what the view has."""
+
+    CURRENT = "current"
+    COPYING = "copying"
+    BEHIND = "behind"
+    FAILING = "failing"
+    # For the view, which rebuilds or has no space.
+    WAITING = "waiting"
+
+
+class Exporter:
+    """Stores its position only after the destination has confirmed a page."""
+
+    def __init__(self, export: Export, journal: Journal, follower: Follower, settings: ViewSettings) -> None:
+        self.export = export
+        self._journal = journal
+        self._follower = follower
+        self._max_lag_ms = _MAX_LAG * settings.alert_delay_seconds * SECOND
+        self._destination: Destination = SearchServer(export.destination, settings, journal.database, follower)
+        self._position = journal.read_position(export.id)
+        self._reached_at = self._cleaned_at = -math.inf
+        self._cleaning: AsyncIterator[None] | None = None
+
+    def describe(self) -> dict[str, Any]:
+        """Return the export's progress as JSON."""
+        position, lag_ms = self._position, self._measure_lag()
+        return {
+            "state": self._find_state(lag_ms),
+            "lag_ms": lag_ms,
+            "pending_count": self._journal.count_pending(position),
+            "sent_count": position.sent_count,
+            "rejected_count": position.rejected_count,
+            "lost_count": self._journal.count_lost(self.export.id),
+            "error": position.error,
+            "error_at": position.error_at and to_datetime(position.error_at),
+        }
+
+    def find_lag(self) -> Stall | None:
+        """Return the export's stall, if it has one."""
+        if (lag_ms := self._measure_lag()) < self._max_lag_ms:
+            return None
+        if self._position.failing_since:
+            explanation = f"{self._position.error} The engine is not affected."
+            advice = f"Check the destination, and the export’s address and credentials. {_HISTORY}"
+        else:
+            explanation = "Records are written faster than they are exported. The engine is not affected."
+            advice = f"Wait for the load to fall, or give the destination or the cluster more CPU. {_HISTORY}"
+        summary, since = f"The export is {describe_duration(lag_ms)} behind", self._follower.progress.now - lag_ms
+        return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        retry_seconds = _IDLE_SECONDS
+        while True:
+            try:
+                has_more = self._follower.is_complete and await self.work()
+            except ExportFailed:
+                await asyncio.sleep(retry_seconds)
+                retry_seconds = min(2 * retry_seconds, _MAX_RETRY_SECONDS)
+            else:
+                retry_seconds = _IDLE_SECONDS
+                await asyncio.sleep(0 if has_more else _IDLE_SECONDS)
+
+    async def work(self) -> bool:
+        """Send a page and take a step of cleaning up. Return whether more work waits. Raises `ExportFailed`."""
+        try:
+            await self._prepare()
+            await self._send_page()
+        except ExportFailed as error:
+            self._note_failure(str(error))
+            raise
+        except sqlite3.Error:
+            raise
+        except Exception as error:  # noqa: BLE001 - the view must go on, and the message may quote a record
+            logger.error("export_crashed export=%s reason=%s", self.export.id, describe_failure(error))
+            self._note_failure(_UNEXPECTED)
+            raise ExportFailed(_UNEXPECTED) from None
+        await self._clean_up()
+        # What has changed just now waits for others, because few large requests cost less than many small ones.
+        return self._position.is_copying or self._cleaning is not None or self._measure_lag() > 2 * SECOND
+
+    async def _prepare(self) -> None:
+        position, now = self._position, time.monotonic()
+        should_clean = now - self._cleaned_at > _CLEAN_UP_SECONDS
+        is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self._journal.find_oldest(position)
+        if position.failing_since or should_clean or is_unwatched:
+            if await self._destination.prepare():
+                position.source = position.row = 0
+                self._journal.store_position(self.export.id, position)
+            self._reached_at = now
+        if should_clean:
+            self._cleaning, self._cleaned_at = self._cleaning or self._destination.clean_up(), now
+
+    async def _send_page(self) -> None:
+        page = PageReader(self._journal, self._position, includes_variables=self.export.includes_variables).read()
+        rejected = 0
+        if page.records:
+            rejected, self._reached_at = await self._destination.send(page.records), time.monotonic()
+        page.position.sent_count += len(page.records) - rejected
+        page.position.rejected_count += rejected
+        page.position.failing_since = None
+        if page.position != self._position:
+            self._position = page.position
+            self._journal.store_position(self.export.id, self._position)
+        if rejected:
+            self._note_error("The destination rejected records that do not fit its mapping. They were left out.")
+
+    async def _clean_up(self) -> None:
+        """A destination that refuses to delete still gets its records."""
+        try:
+            # A copy sends instances long before their elements, which nothing would find without them.
+            if self._cleaning is not None and not self._position.is_copying:
+                await anext(self._cleaning)
+        except StopAsyncIteration:
+            self._cleaning = None
+        except ExportFailed as error:
+            self._cleaning = None
+            self._note_error(f"Old records were not deleted. {error}")
+
+    def _note_failure(self, sentence: str) -> None:
+        if self._position.failing_since is None:
+            logger.warning("export_failed export=%s", self.export.id)
+            self._position.failing_since = read_wall_ms()
+        self._note_error(sentence)
+
+    def _note_error(self, sentence: str) -> None:
+        self._position.error, self._position.error_at = sentence, read_wall_ms()
+        self._journal.store_position(self.export.id, self._position)
+
+    def _measure_lag(self) -> int:
+        now = read_wall_ms()
+        return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
+
+    def _find_state(self, lag_ms: int) -> ExportState:
+        if self._position.failing_since:
+            return ExportState.FAILING
+        if not self._follower.is_complete:
+            return ExportState.WAITING
+        if self._position.is_copying:
+            return ExportState.COPYING
+        return ExportState.CURRENT if lag_ms < _CURRENT_MS else ExportState.BEHIND

@@ -1,0 +1,85 @@
+"""The documents that records become, and the template of their indices."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_KEYWORD: Final = {"type": "keyword", "ignore_above": 1000}
+_TEXT: Final = {"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}
+# A variable is a document with a name and a value, so no variable adds a field.
+_FIELDS: Final = {
+    **dict.fromkeys(("record", "state", "reason", "worker", "process_id", "element_id", "element_kind"), _KEYWORD),
+    **dict.fromkeys(("instance", "key", "instance_key", "scope_key", "definition_key"), _KEYWORD),
+    **dict.fromkeys(("parent_key", "root_key"), _KEYWORD),
+    **dict.fromkeys(("process_name", "element_name", "name", "message", "failure"), _TEXT),
+    **{name: {"type": "date"} for name in ("@timestamp", "started_at", "ended_at", "changed_at")},
+    **{name: {"type": "long"} for name in ("timeline", "version", "attempts", "duration_ms", "bytes")},
+    **{name: {"type": "boolean"} for name in ("is_partial", "is_troubled")},
+    "value": {**_TEXT, "analyzer": "json_text"},
+    "number": {"type": "double"},
+}
+# Otherwise the n of an escaped line break would begin the next word.
+_ANALYSIS: Final = {
+    "char_filter": {"json_escapes": {"type": "pattern_replace", "pattern": r"\\[\\bfnrt]", "replacement": " "}},
+    "analyzer": {"json_text": {"char_filter": ["json_escapes"], "tokenizer": "standard", "filter": ["lowercase"]}},
+}
+# Above the templates that Elasticsearch brings.
+_PRIORITY: Final = 200
+
+
+def make_template(indices: str, cluster: str) -> dict[str, Any]:
+    """Return the template for the indices of this pattern."""
+    settings = {"number_of_shards": 1, "auto_expand_replicas": "0-1", "analysis": _ANALYSIS}
+    return {
+        "index_patterns": [indices],
+        "priority": _PRIORITY,
+        "template": {"settings": settings, "mappings": {"dynamic": False, "properties": _FIELDS}},
+        "_meta": {"cluster": cluster},
+    }
+
+
+def name_instance(timeline: int, members: Mapping[str, Any]) -> str:
+    """Return the id of the document of a record's instance. After a restore, the engine uses keys again."""
+    return f"{timeline}-{members['instance_key']}"
+
+
+def name_document(timeline: int, members: Mapping[str, Any]) -> str:
+    """Return the id of a record's document, which is the same whenever it is sent."""
+    if members["record"] != "variable":
+        return f"{timeline}-{members['key']}"
+    return f"{timeline}-{members['scope_key']}-{hashlib.sha256(members['name'].encode()).hexdigest()[:20]}"
+
+
+def encode_document(timeline: int, members: Mapping[str, Any], earlier_start: str | None) -> bytes:
+    """Return a record's document. `earlier_start` is a start that the view no longer knows."""
+    document = {**members, "timeline": timeline, "instance": name_instance(timeline, members)}
+    if earlier_start:
+        with suppress(ValueError):
+            document["started_at"] = datetime.fromisoformat(earlier_start).astimezone(members["started_at"].tzinfo)
+    document["@timestamp"] = document.get("started_at") or document["changed_at"]
+    if "ended_at" in document:
+        document["duration_ms"] = (document["ended_at"] - document["started_at"]) // timedelta(milliseconds=1)
+    if "value" in document:
+        document |= _read_value(document["value"])
+    return msgspec.json.encode(document | {"bytes": len(msgspec.json.encode(document))})
+
+
+def _read_value(text: str) -> dict[str, Any]:
+    # The view may have cut the value.
+    with suppress(msgspec.MsgspecError, RecursionError, OverflowError, ValueError):
+        value = msgspec.json.decode(text)
+        if type(value) in (int, float) and math.isfinite(value):
+            return {"number": float(value)}
+        # Some clients escape every letter outside ASCII, and a search would not find those words.
+        if "\\u" in text:
+            return {"value": msgspec.json.encode(value).decode()}
+    return {}

@@ -1,0 +1,1 @@
+"""Requests to the servers that a tenant names, for webhooks and exports."""

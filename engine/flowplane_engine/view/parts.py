@@ -1,0 +1,44 @@
+"""The parts of the view, connected with each other."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.exports.exports import Exports
+from flowplane_engine.view.follower import Follower
+from flowplane_engine.view.repairs.runner import RepairRunner
+from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.stalls.own_lag import find_own_lag
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.view.protocol import Answer, Command, Progress, ViewSettings
+    from flowplane_engine.view.stalls.stall import Stall
+
+
+class View:
+    """All parts share one connection to the file."""
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        progress: Progress,
+        settings: ViewSettings,
+        send_command: Callable[[Command], Awaitable[Answer]],
+    ) -> None:
+        """`send_command` runs the commands of repairs."""
+        self.database = database
+        self.settings = settings
+        self.follower = Follower(database, progress)
+        self.stalls = StallFinder(database)
+        self.repairs = RepairRunner(database, self.follower, send_command)
+        self.exports = Exports(database, self.follower, settings)
+        self.alerts = Alerts(database, self.follower, settings, self.find_stalls)
+
+    def find_stalls(self, now: int | None) -> list[Stall]:
+        """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
+        in_workflows = [] if now is None else self.stalls.find(now)
+        return [*find_own_lag(self.follower), *in_workflows, *self.exports.find_lags()]

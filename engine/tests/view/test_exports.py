@@ -1,0 +1,117 @@
+"""What an export does without its destination."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+from flowplane_engine.view.exports import exporter
+from flowplane_engine.view.store import retention
+from tests.view.opensearch.exported import ExportScenario
+
+DESTINATION = {"url": "https://search.test", "username": "exporter", "password": "hidden"}
+
+
+@pytest.fixture
+def scenario(tmp_path):
+    return ExportScenario(tmp_path)
+
+
+def count(scenario, rows):
+    return scenario.database.execute(f"SELECT count(*) FROM {rows}").fetchone()[0]
+
+
+@pytest.mark.parametrize(
+    ("change", "sentence"),
+    [
+        ({"url": "http://search.test"}, "https://"),
+        ({"url": "https://127.0.0.2"}, "not public"),
+        ({"url": "https://me:hidden@search.test"}, "no user"),
+        ({"url": "https://search.test/?hidden"}, "query"),
+        ({"index_prefix": "hidden*"}, "index prefix"),
+        ({"index_prefix": "hidden.a"}, "index prefix"),
+        ({"password": ""}, "either"),
+        ({"username": "", "password": ""}, "either"),
+        ({"api_key": "hidden"}, "either"),
+        ({"username": "hidden:a"}, "colon"),
+        ({"username": "", "password": "", "api_key": "hidden\r\nx"}, "ASCII"),
+        ({"ca_certificate": "hidden"}, "PEM"),
+        ({"ca_certificate": "hidden ä"}, "PEM"),
+        ({"port": 1}, "port"),
+    ],
+)
+def test_wrong_settings_are_refused_without_being_repeated(scenario, change, sentence):
+    refusal = scenario.create_export(DESTINATION | change)
+    assert (refusal.status, sentence in refusal.detail, "hidden" in refusal.detail) == (400, True, False)
+
+
+def test_an_export_needs_the_right_to_read_what_it_sends(scenario):
+    write, read = "workflows:write", "workflows:read"
+    assert read in scenario.create_export(DESTINATION, {write}, includes_variables=False).detail
+    assert "variables:read" in scenario.create_export(DESTINATION, {write, read}).detail
+    assert scenario.create_export(DESTINATION, {write, read}, includes_variables=False).status == 200
+    assert scenario.create_export(DESTINATION).status == 409
+
+
+def test_the_journal_is_bounded_by_the_history_and_ends_with_the_export(scenario):
+    export = json.loads(scenario.create_export(DESTINATION).body)
+    key = scenario.start({"n": 0})
+    scenario.set(key, n=1)
+    before = count(scenario, "changes")
+    for number in range(50):
+        scenario.set(key, n=number)
+    assert count(scenario, "changes") == before > 0
+    scenario.complete("pay")
+    list(retention.make_room(scenario.database, 0, scenario.now))
+    assert (count(scenario, "changes"), scenario.describe()["lost_count"]) == (0, 1)
+
+    scenario.start()
+    assert scenario.request(f"exports/{export['id']}", method="DELETE").status == 200
+    assert scenario.request(f"exports/{export['id']}", method="DELETE").status == 404
+    assert (count(scenario, "changes"), count(scenario, "sqlite_temp_master")) == (0, 0)
+
+
+@pytest.mark.parametrize("has_missed_changes", [False, True])
+def test_an_export_copies_again_only_after_a_release_without_exports_has_run(scenario, has_missed_changes):
+    scenario.create_export(DESTINATION)
+    scenario.database.execute("UPDATE export_positions SET source = 4")
+    scenario.start()
+    for (name,) in scenario.database.execute("SELECT name FROM sqlite_temp_master").fetchall():
+        scenario.database.execute(f"DROP TRIGGER {name}")
+    if has_missed_changes:
+        scenario.start()
+    scenario.restart()
+    assert (scenario.describe()["state"] == "copying") == has_missed_changes
+
+
+def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):
+    scenario.create_export(DESTINATION)
+    scenario.start()
+    (noted_at,) = scenario.database.execute("SELECT min(noted_at) FROM changes").fetchone()
+    monkeypatch.setattr(exporter, "read_wall_ms", lambda: noted_at + 299_000)
+    assert scenario.stalls() == []
+    monkeypatch.setattr(exporter, "read_wall_ms", lambda: noted_at + 300_000)
+    (stall,) = scenario.ask("stalls")["items"]
+    assert (stall["reason"], stall["summary"]) == ("lagging_export", "The export is 5 min behind")
+
+
+def test_a_bug_in_an_export_is_a_failure_whose_message_is_not_logged(scenario, monkeypatch, caplog):
+    scenario.create_export(DESTINATION)
+    monkeypatch.setattr(exporter.SearchServer, "prepare", lambda _: int("private"))
+    with pytest.raises(exporter.ExportFailed, match="unexpectedly"):
+        scenario.export()
+    assert (scenario.describe()["state"], "private" in caplog.text) == ("failing", False)
+
+
+def test_a_webhook_for_this_stall_stays_readable_for_the_previous_release(scenario, tmp_path):
+    body = {"url": "https://receiver.test", "reasons": ["incident", "lagging_export"]}
+    assert json.loads(scenario.request("webhooks", method="POST", body=body).body)["reasons"] == body["reasons"]
+    assert json.loads((tmp_path / "webhooks.json").read_text())[0]["reasons"] == ["incident"]
+
+
+def test_a_view_without_an_export_does_not_pay_for_one(scenario):
+    scenario.finish()
+    assert count(scenario, "sqlite_temp_master") == count(scenario, "sqlite_master WHERE name = 'changes'") == 0
+    script = "import sys, flowplane_engine.view.process; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", script], text=True).split()
+    assert not [name for name in modules if name.endswith((".exporter", ".journal", ".search.server", "h11"))]
