@@ -62,6 +62,8 @@ SENTENCES: dict[str, str] = {
     "cluster.webhook_deleted": "Deleted a webhook",
     "cluster.webhook_tested": "Sent a test to a webhook",
     "cluster.delivery_replayed": "Replayed a webhook’s delivery",
+    "cluster.export_created": "Set up an export",
+    "cluster.export_deleted": "Removed an export",
     "credential.changed": "Changed a credential",
     "credential.created": "Created a credential",
     "credential.revoked": "Revoked a credential",

@@ -73,6 +73,7 @@ def version_order(version: str) -> tuple[list[int], bool, list[str]]:
 
 FIRST_ARCHIVING_RELEASE = "1.2.0"
 FIRST_VIEW_RELEASE = "1.4.0"
+FIRST_EXPORTING_RELEASE = "1.5.0"
 
 
 def can_archive(release: str) -> bool:
@@ -88,6 +89,11 @@ def serves_rest(release: str) -> bool:
 def has_view(release: str) -> bool:
     """Return whether node 0 runs the view in a child process, which it does from 1.4.0 on."""
     return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2.", "1.3."))
+
+
+def can_export(release: str) -> bool:
+    """Return whether the view has exports, which it does from 1.5.0 on."""
+    return has_view(release) and not release.startswith("1.4.")
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,10 +29,19 @@ from tenants.actor import Actor
 from tenants.roles import Permission
 
 REPAIR_TYPES = ("retry", "cancel", "set_variables", "move", "migrate")
-STALL_REASONS = ("incident", "no_worker", "overdue_timer", "unmatched_message", "long_wait", "lagging_view")
+STALL_REASONS = (
+    "incident",
+    "no_worker",
+    "overdue_timer",
+    "unmatched_message",
+    "long_wait",
+    "lagging_view",
+    "lagging_export",
+)
+EXPORT_KINDS = ("search",)
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
-_WEBHOOK_ID = re.compile("wh_[0-9a-f]{16}")
+_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}"}
 _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.BAD_REQUEST: InvalidRequest,
     HTTPStatus.NOT_FOUND: NotFound,
@@ -54,8 +63,8 @@ _NOT_ACCEPTED = (
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
 )
 _UNCONFIRMED = (
-    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs or alerts "
-    "before you send it again."
+    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts or "
+    "export before you send it again."
 )
 
 
@@ -122,14 +131,14 @@ def create_webhook(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, A
     actor.require(Permission.WORKFLOWS_READ)
     action = "cluster.webhook_created"
     webhook = _change(actor, cluster, "webhooks", _encode(body), action=action, known={})
-    audit.record(actor, action=action, target=cluster.row, changes=_name_webhook(webhook["id"]))
+    audit.record(actor, action=action, target=cluster.row, changes=_name("webhook", webhook["id"]))
     return webhook
 
 
 def delete_webhook(*, actor: Actor, cluster: ClusterDetail, webhook_id: str) -> None:
     """Delete a webhook with its deliveries. Raises as `start_repair`."""
     actor.require(Permission.WORKFLOWS_WRITE)
-    action, known = "cluster.webhook_deleted", _name_webhook(webhook_id)
+    action, known = "cluster.webhook_deleted", _name("webhook", webhook_id)
     _change(actor, cluster, f"webhooks/{webhook_id}", b"{}", action=action, known=known, method="DELETE")
     audit.record(actor, action=action, target=cluster.row, changes=known)
 
@@ -137,7 +146,7 @@ def delete_webhook(*, actor: Actor, cluster: ClusterDetail, webhook_id: str) -> 
 def send_webhook_test(*, actor: Actor, cluster: ClusterDetail, webhook_id: str) -> dict[str, Any]:
     """Queue a test message, and return its delivery. Raises as `start_repair`."""
     actor.require(Permission.WORKFLOWS_WRITE)
-    action, known = "cluster.webhook_tested", _name_webhook(webhook_id)
+    action, known = "cluster.webhook_tested", _name("webhook", webhook_id)
     delivery = _change(actor, cluster, f"webhooks/{webhook_id}/test", b"{}", action=action, known=known)
     audit.record(actor, action=action, target=cluster.row, changes=known)
     return delivery
@@ -148,15 +157,33 @@ def replay_delivery(*, actor: Actor, cluster: ClusterDetail, delivery_id: int) -
     actor.require(Permission.WORKFLOWS_WRITE)
     action = "cluster.delivery_replayed"
     delivery = _change(actor, cluster, f"deliveries/{delivery_id:d}/replay", b"{}", action=action, known={})
-    audit.record(actor, action=action, target=cluster.row, changes=_name_webhook(delivery["webhook_id"]))
+    audit.record(actor, action=action, target=cluster.row, changes=_name("webhook", delivery["webhook_id"]))
     return delivery
 
 
-def _name_webhook(webhook_id: str) -> audit.Changes:
-    """Return all that the audit trail may know of a webhook. Raises `NotFound` for any text but a generated id."""
-    if not _WEBHOOK_ID.fullmatch(webhook_id):
-        raise NotFound("This cluster has no such webhook.")
-    return {"webhook": (None, webhook_id)}
+def create_export(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Create an export, and return it. With variables, that needs `variables:read`. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    actor.require(Permission.WORKFLOWS_READ)
+    action = "cluster.export_created"
+    export = _change(actor, cluster, "exports", _encode(body), action=action, known={})
+    audit.record(actor, action=action, target=cluster.row, changes=_name("export", export["id"]))
+    return export
+
+
+def delete_export(*, actor: Actor, cluster: ClusterDetail, export_id: str) -> None:
+    """Delete an export. Its destination keeps what it has. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action, known = "cluster.export_deleted", _name("export", export_id)
+    _change(actor, cluster, f"exports/{export_id}", b"{}", action=action, known=known, method="DELETE")
+    audit.record(actor, action=action, target=cluster.row, changes=known)
+
+
+def _name(kind: str, generated_id: str) -> audit.Changes:
+    """Return all that the audit trail may know of a webhook or an export. Raises `NotFound` for any other text."""
+    if not re.fullmatch(_GENERATED_IDS[kind], generated_id):
+        raise NotFound(f"This cluster has no such {kind}.")
+    return {kind: (None, generated_id)}
 
 
 def _change(
@@ -206,8 +233,9 @@ def _send(
     *,
     is_change: bool = False,
 ) -> dict[str, Any]:
-    row = cluster.row
-    policy.enforce(policy.view_refusal(cluster.situation, has_endpoint=bool(row.endpoint_grpc)))
+    row, is_about_exports = cluster.row, target.startswith("exports")
+    has_endpoint = bool(row.endpoint_grpc)
+    policy.enforce(policy.view_refusal(cluster.situation, has_endpoint=has_endpoint, is_about_exports=is_about_exports))
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
     token = tokens.issue_view_token(actor, row.audience_id)

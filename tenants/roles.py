@@ -92,7 +92,7 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
     Permission.WORKFLOWS_READ: "Read a cluster's processes, instances, incidents and repairs, without variables.",
     Permission.VARIABLES_READ: "Read the variables of instances, and search by them.",
-    Permission.WORKFLOWS_WRITE: "Repair instances, set their variables, rebuild the view, and manage webhooks.",
+    Permission.WORKFLOWS_WRITE: "Repair instances, set their variables, rebuild the view, manage webhooks and exports.",
     Permission.AUDIT_READ: "Read the audit trail.",
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)

@@ -59,6 +59,7 @@ class ViewEngine:
         self._folder, self._issuer = folder, Issuer()
         # The view accepts the name, and then refuses to connect to its address.
         self.webhook_url = f"https://localhost:{self.port}/hidden"
+        self.destination = {"url": self.webhook_url, "api_key": "hidden-key", "index_prefix": "orders"}
 
     @contextmanager
     def running(self):
@@ -130,6 +131,14 @@ class ViewEngine:
         webhook_id = self.request("POST", "/view/v1/webhooks", json={"url": self.webhook_url}).json()["id"]
         delivery = self.request("POST", f"/view/v1/webhooks/{webhook_id}/test").json()
         return {"webhook_id": webhook_id, "delivery_id": str(delivery["id"])}
+
+    def add_export(self):
+        body = {"kind": "search", "destination": self.destination}
+        return {"export_id": self.request("POST", "/view/v1/exports", json=body).json()["id"]}
+
+    def delete_exports(self):
+        for export in self.request("GET", "/view/v1/exports").json()["items"]:
+            self.request("DELETE", f"/view/v1/exports/{export['id']}")
 
     def wait_for_view(self):
         wait_for(self._has_view, seconds=60, what="The engine's view")

@@ -192,7 +192,7 @@ networkPolicy:
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
   webhooks:
-    # From release 1.4.0 on, node 0 may reach port 443 of public addresses, to deliver alerts.
+    # From release 1.4.0 on, node 0 may reach port 443 of public addresses, for webhooks and exports.
     enabled: true
     # Public networks that stay closed. List those of your API server, machines, pods and edge, if they have any.
     except: []

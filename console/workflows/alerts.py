@@ -22,6 +22,7 @@ _REASONS = {
     "unmatched_message": "Messages that reach no instance",
     "long_wait": "Unusually long waits",
     "lagging_view": "A view that lags",
+    "lagging_export": "An export that lags",
 }
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
 _LATEST_ALERTS = 10

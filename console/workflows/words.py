@@ -29,6 +29,13 @@ STATES = {
         "unmatched": ("waits", "Not received"),
     },
     "alert": {"open": ("waits", "Open"), "closed": ("done", "Closed")},
+    "export": {
+        "current": ("runs", "Up to date"),
+        "copying": ("moves", "Sending the history"),
+        "behind": ("waits", "Behind"),
+        "failing": ("stops", "Failing"),
+        "waiting": ("waits", "Waits for the view"),
+    },
     "repair": {"running": ("moves", "In progress"), "done": ("done", "Done"), "stopped": ("", "Stopped")},
     "outcome": {
         "failed": ("stops", "Failed"),

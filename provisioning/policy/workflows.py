@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.situation import Deletion, Situation
-from provisioning.spec import FIRST_VIEW_RELEASE, Lifecycle, has_view
+from provisioning.spec import FIRST_EXPORTING_RELEASE, FIRST_VIEW_RELEASE, Lifecycle, can_export, has_view
 
 
-def view_refusal(situation: Situation, *, has_endpoint: bool) -> ViewUnavailable | None:
+def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False) -> ViewUnavailable | None:
     """Return why the view cannot be asked, or None.
 
     An unhealthy engine is still asked, because that is when people need its view. A region's maintenance and a pause
@@ -17,6 +17,11 @@ def view_refusal(situation: Situation, *, has_endpoint: bool) -> ViewUnavailable
         return EngineNotRunning("This cluster is being deleted, so it does not show its workflows.")
     if not situation.is_managed:
         return NoView("This cluster is on a former engine, which has no view. Start it on the new engine first.")
+    if is_about_exports and not can_export(situation.release):
+        return NoView(
+            f"Engine release {situation.release} has no exports. Upgrade the cluster to {FIRST_EXPORTING_RELEASE} or "
+            "later to export to a search server."
+        )
     if not has_view(situation.release):
         return NoView(
             f"Engine release {situation.release} has no view. Upgrade the cluster to {FIRST_VIEW_RELEASE} or later to "

@@ -24,6 +24,10 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/exports"): {
+        "kind": "search",
+        "destination": {"url": "https://search.test"},
+    },
     ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
 }
 

@@ -106,6 +106,9 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.wait_for_view()  # an earlier route may have rebuilt it
         repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
         ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"])) | engine.add_webhook()
+        engine.delete_exports()
+        if "export_id" in route.pattern:
+            ids |= engine.add_export()
         if "/repairs/new/" in route.pattern:
             engine.deploy("orders")
             engine.start("orders")
@@ -127,8 +130,12 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     return ids
 
 
-def webhook_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
-    """Return the fields of a route that creates a webhook. Its URL must be the test's own."""
+def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
+    """Return the fields of a route that creates a webhook or an export. Its URL must be the test's own."""
+    if route.pattern.endswith("exports"):
+        return {"destination": engine.destination}
+    if route.pattern.endswith("exports/new"):
+        return engine.destination
     return {"url": engine.webhook_url, "name": "more"} if route.pattern.endswith(("webhooks", "webhooks/new")) else {}
 
 
@@ -165,7 +172,7 @@ def test_api_change_records_one_event(
         with rolled_back():
             ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
-            body = body | webhook_for(route, view_engine)
+            body = body | server_for(route, view_engine)
             response = getattr(client, method)(route.address(ids), body, format="json")
             assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
             assert_one_event(events_except(before), alice, response)
@@ -185,7 +192,7 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
-            confirmation |= webhook_for(route, view_engine)
+            confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)

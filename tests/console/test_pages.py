@@ -101,6 +101,7 @@ def test_another_organizations_objects_return_404(
         "action": "retry",
         "webhook_id": "wh_1",
         "delivery_id": 1,
+        "export_id": "ex_1",
     }
     visited = set()
     for pattern in urlpatterns:

@@ -56,6 +56,8 @@ CANARIES = (
     "resource name",
     "REST traffic",
     "request text",
+    "export URL",
+    "export credentials",
 )
 
 
@@ -139,6 +141,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         answers = view.ask()
         shown = CANARIES[:7]
         assert [name for name in shown if canaries[name] not in answers] == []
+        view.export()
         view.repair()
         as_of = mark_time()
         with stack.without("worker", "clock", "watch"):

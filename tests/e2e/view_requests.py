@@ -5,12 +5,15 @@ from urllib.parse import quote
 import requests
 
 from embedded.http_client import wait_for
+from embedded.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
 CONSOLE_PAGES = (
     "overview",
     "attention?process={process_id}",
     "alerts?webhook={request_text}",
+    "exports",
+    "exports/new",
     "find?q={instance_key}",
     "processes",
     "processes/{process_id}?variable=order.customer%3D{variable}",
@@ -40,6 +43,7 @@ QUESTIONS = (
     "subscriptions?correlation_key={correlation_key}",
     "messages?name={message_name}",
     "repairs",
+    "exports",
 )
 REFUSED = {
     "processes/{request_text}": 404,
@@ -93,10 +97,32 @@ class ViewRequests:
         self._expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._expect(200, "POST", "rebuild")
 
+    def export(self):
+        """Set up exports to an address that the view refuses to connect to, wait for their errors, and remove them."""
+        url, secret = f"https://localhost:{free_port()}/{self._names['export_URL']}", self._names["export_credentials"]
+        form = {"url": url, "index_prefix": self._names["export_URL"]}
+        body = {"kind": "search", "destination": form | {"username": secret, "password": secret}}
+        self._expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, "password": secret}})
+        self._expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, secret: secret}})
+        self._expect(201, "POST", "exports", body | {"includes_variables": True})
+        self._expect(409, "POST", "exports", body)
+        self._expect(204, "DELETE", f"exports/{self._wait_for_failed_export()}")
+        self._expect(404, "DELETE", "exports/{export_credentials}")
+        assert self._customer.submit(self._address("exports/new"), api_key=secret, **form)
+        assert self._customer.submit(self._address(f"exports/{self._wait_for_failed_export()}/delete"))
+
     def ask_in_vain(self, status):
         """Ask a view that cannot answer."""
         for path in QUESTIONS:
             self._expect(status, "GET", path)
+
+    def _wait_for_failed_export(self):
+        def find():
+            return next((it["id"] for it in self._expect(200, "GET", "exports").json()["items"] if it["error"]), None)
+
+        export_id = wait_for(find, seconds=60, what="The export's error")
+        assert self._names["export_URL"] in self._customer.page(self._address("exports"))
+        return export_id
 
     def _failed_element(self):
         return self._expect(200, "GET", "incidents?instance={instance_key}").json()["items"][0]["element_id"]

@@ -167,3 +167,12 @@ NEW_WEBHOOK = _answer(_shape("CreatedWebhook", "secret", base=_WEBHOOK))
 DELIVERIES = _answer(_page(_DELIVERY))
 DELIVERY = _answer(_DELIVERY)
 DELIVERY_WITH_BODY = _answer(_shape("DeliveryWithBody", base=_DELIVERY, body=serializers.DictField()))
+
+_EXPORT = _shape(
+    "Export",
+    "id kind created_at state lag_ms pending_count sent_count rejected_count lost_count error? error_at?",
+    destination=_shape("Destination", "origin authentication index_prefix")(),
+    includes_variables=serializers.BooleanField(),
+)
+EXPORTS = _answer(_shape("Exports", "total", items=_EXPORT(many=True)))
+EXPORT = _answer(_EXPORT)

@@ -6,7 +6,7 @@ from typing import Any
 
 from django.urls import URLPattern, path
 
-from provisioning.api.view import alerts, answers, requests, views
+from provisioning.api.view import alerts, answers, exports, requests, views
 from tenants.roles import Permission
 
 _INSTANCE = "instances/{instance_key}"
@@ -56,4 +56,6 @@ urlpatterns = [
     _ask("deliveries", "list_deliveries", "List the deliveries to webhooks", answers.DELIVERIES, alerts.DeliveryQuery),
     _ask("deliveries/{delivery_id}", "get_delivery", "Read a delivery with its message", answers.DELIVERY_WITH_BODY),
     path("deliveries/<str:delivery_id>/replay", alerts.ReplayView.as_view()),
+    path("exports", exports.ExportsView.as_view()),
+    path("exports/<str:export_id>", exports.ExportView.as_view()),
 ]

@@ -1,0 +1,85 @@
+"""A cluster's export through the REST API and the console, with a real engine behind them."""
+
+import re
+
+import pytest
+
+from embedded.http_client import wait_for
+from provisioning.models import Cluster
+from tenants.models import AuditEvent
+from tenants.roles import Role
+from tests.conftest import set_role
+from tests.console.pages import text_of
+from tests.factories import make_person
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.django_db, pytest.mark.engine]
+
+SCOPES = "clusters:read", "workflows:read", "workflows:write"
+
+
+@pytest.fixture
+def exports(cluster, view_engine):
+    """The address of the cluster's page. The REST route has /api/v1 before it."""
+    view_engine.serve(cluster)
+    return f"/clusters/{cluster.pk}/view/exports"
+
+
+def assert_audited_by_id(export_id):
+    set_role("flowplane_system")
+    events = dict(AuditEvent.objects.filter(action__contains="export").values_list("action", "changes"))
+    assert events == {f"cluster.export_{verb}": {"export": [None, export_id]} for verb in ("created", "deleted")}
+
+
+def test_a_program_manages_an_export(exports, view_engine, bearer, alice):
+    client, exports = bearer(alice, *SCOPES), f"/api/v1{exports}"
+    body = {"kind": "search", "destination": view_engine.destination}
+
+    def create(**changes):
+        return client.post(exports, body | changes, format="json")
+
+    refused = create(includes_variables=True)
+    assert (refused.status_code, "variables:read" in refused.text) == (403, True)
+    assert create(destination=view_engine.destination | {"port": 1}).status_code == 400
+    assert "Give either" in create(destination={"url": view_engine.webhook_url}).json()["detail"]
+    created = create()
+    export = created.json()
+    assert (created.status_code, created["Cache-Control"], export["includes_variables"]) == (201, "no-store", False)
+    assert create().status_code == 409
+    listed = client.get(exports)
+    assert [it["id"] for it in listed.json()["items"]] == [export["id"]]
+    assert "hidden" not in created.text + listed.text
+    assert [client.delete(f"{exports}/{it}").status_code for it in ("..", *[export["id"]] * 2)] == [404, 204, 404]
+    assert_audited_by_id(export["id"])
+
+
+def test_a_member_sets_an_export_up_reads_its_error_and_removes_it(exports, view_engine, browser, bob):
+    client, viewer = browser(bob), browser(make_person(bob.organization, role=Role.VIEWER))
+    assert ["Set up export" in text_of(it, exports) for it in (client, viewer)] == [True, False]
+    form = view_engine.destination | {"index_prefix": " Orders ", "includes_variables": "on"}
+    refused = client.post(f"{exports}/new", form | {"ca_certificate": "mine"})
+    assert (refused.status_code, "must be PEM" in refused.text, form["api_key"] in refused.text) == (422, True, False)
+    assert [it.post(f"{exports}/new", form).status_code for it in (viewer, client)] == [403, 302]
+
+    html = wait_for(lambda: text if "Failing" in (text := text_of(client, exports)) else None, seconds=60, what="It")
+    assert [text for text in ("is not public", "orders.*", "An API key", "Included") if text not in html] == []
+    assert "hidden" not in html.split('id="exports"')[1].split("</section>")[0]
+    assert 'id="exports" hx-swap-oob' in client.get(exports, headers={"HX-Request": "true"}).text
+    (export_id,) = set(re.findall("ex_[0-9a-f]{16}", html))
+    removal = f"{exports}/{export_id}/delete"
+    assert "The indices stay" in text_of(client, removal)
+    assert [it.post(removal).status_code for it in (viewer, client)] == [403, 302]
+    assert client.get(removal).status_code == 404
+    assert_audited_by_id(export_id)
+
+
+@pytest.mark.parametrize("release", ["1.3.0", "1.4.0"])
+def test_an_earlier_release_is_told_to_upgrade(cluster, browser, api, alice, release):
+    Cluster.objects.filter(pk=cluster.pk).update(release=release)
+    exports, sentence = f"/clusters/{cluster.pk}/view/exports", "Upgrade the cluster to 1.5.0"
+    html = text_of(browser(alice), exports)
+    assert (sentence in html, "Set up export" in html) == (True, False)
+    problem = api(alice).get(f"/api/v1{exports}").json()
+    assert (problem["code"], sentence in problem["detail"]) == ("no_view", True)
