@@ -82,6 +82,8 @@ SENTENCES: dict[str, str] = {
     "cluster.webhook_tested": "Sent a test to a webhook",
     "cluster.delivery_replayed": "Replayed a webhook’s delivery",
     "coupon.redeemed": "Redeemed a coupon",
+    "cluster.export_created": "Set up an export",
+    "cluster.export_deleted": "Removed an export",
     "credential.changed": "Changed a credential",
     "credential.created": "Created a credential",
     "credential.revoked": "Revoked a credential",

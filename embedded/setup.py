@@ -65,8 +65,11 @@ PDF_LIBRARIES = (
     SharedLibrary("pangoft2-1.0", ("libpangoft2-1.0-0", "fonts-liberation"), "sets the text of invoices"),
     SharedLibrary("harfbuzz-subset", ("libharfbuzz-subset0",), "embeds their fonts"),
 )
-MAVEN = Tool("mvn", ("maven",), "fetches the validator of invoices, and brings the Java that runs it")
-DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES, MAVEN)
+JAVA_TOOLS = (
+    Tool("mvn", ("maven",), "fetches OpenSearch and the validator of invoices for the tests"),
+    Tool("javac", ("default-jdk-headless",), "runs them"),
+)
+DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES, *JAVA_TOOLS)
 TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
 
 
