@@ -2,6 +2,17 @@
 
 from __future__ import annotations
 
-from django.urls import URLPattern
+from django.urls import URLPattern, path
 
-urlpatterns: list[URLPattern] = []
+from billing.api import accounts, downloads, invoices, prices
+
+urlpatterns: list[URLPattern] = [
+    path("invoices", invoices.InvoicesView.as_view()),
+    path("invoices/<uuid:invoice_id>", invoices.InvoiceView.as_view()),
+    path("account", accounts.AccountView.as_view()),
+    path("invoices/<uuid:invoice_id>/pdf", downloads.InvoicePdfView.as_view()),
+    path("invoices/<uuid:invoice_id>/xml", downloads.InvoiceXmlView.as_view()),
+    path("usage/export.csv", downloads.UsageCsvView.as_view()),
+    path("usage/focus.csv", downloads.UsageFocusView.as_view()),
+    path("prices", prices.PricesView.as_view()),
+]

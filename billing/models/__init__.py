@@ -1,7 +1,8 @@
 """Billing's tables. Amounts are integers in minor units."""
 
-from billing.models.accounts import BillingAccount
-from billing.models.invoices import Invoice, InvoiceLine
+from billing.models.accounts import BillingAccount, Seller
+from billing.models.budgets import Budget, BudgetThreshold
+from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import (
     ClosedPeriod,
     FoldedUsage,
@@ -12,12 +13,18 @@ from billing.models.meters import (
     Resource,
     UsageSpan,
 )
-from billing.models.plans import Plan, Subscription
-from billing.models.prices import Price, PriceBook
+from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
+from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
+from billing.models.prices import Coupon, Price, PriceBook, Redemption
 
 __all__ = [
+    "Adjustment",
     "BillingAccount",
+    "Budget",
+    "BudgetThreshold",
     "ClosedPeriod",
+    "Coupon",
+    "DraftProgress",
     "FoldedUsage",
     "InstanceCount",
     "InstanceCounter",
@@ -25,10 +32,20 @@ __all__ = [
     "Invoice",
     "InvoiceLine",
     "LateCount",
+    "LimitException",
+    "NumberSeries",
+    "PastSubscription",
+    "Payer",
+    "Payment",
     "Plan",
     "Price",
     "PriceBook",
+    "ProviderEvent",
+    "Receivable",
+    "Redemption",
     "Resource",
+    "Seller",
     "Subscription",
+    "UnannouncedInvoice",
     "UsageSpan",
 ]

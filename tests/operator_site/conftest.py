@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from billing.models import Plan, Subscription
+from billing.models import BillingAccount, Coupon, LimitException, Plan, PriceBook, Seller, Subscription
 from provisioning import access, services
 from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
 from tenants import services as tenancy
 from tenants.models import MailKind, OutgoingMail, User
+from tests.billing.invoice_rows import adjust, make_invoice
 from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
@@ -42,9 +43,16 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     make_invitation(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    PriceBook.objects.create(plan_id="team", currency="EUR")
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
+    LimitException.objects.create(organization=alice.organization, max_members=60)
+    BillingAccount.objects.create(organization=alice.organization, currency="EUR")
+    Seller.objects.create(legal_name="Platform team", country="DE")
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
     make_orphan(alice)
+    make_invoice(alice.organization)
+    adjust(alice.organization, -500)
     Announcement.objects.create(text="Hello")
     stale_database.advance_sequence()
     return cluster

@@ -13,7 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
-from billing.services import backup_storage, folding
+from billing.services import backup_storage, folding, invoice_mails, invoices
 from common import pulse
 from provisioning.periodic import (
     DuePoller,
@@ -27,6 +27,7 @@ from provisioning.services import alert_mails, schedules, stale_database, store_
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
+from tenants.db_time import database_now
 from tenants.services import retention
 
 logger = logging.getLogger(__name__)
@@ -40,6 +41,7 @@ STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
+INVOICES_EVERY_SECONDS = 60.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 FOLDING_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
@@ -73,6 +75,8 @@ class Command(BaseCommand):
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
+            (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),
+            (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
         ]
@@ -108,6 +112,15 @@ class BackgroundTask:
             _run_task(self._task)
         finally:
             connection.close()
+
+
+def are_invoices_due() -> bool:
+    """Return whether the invoice run has work. A stale database may lack usage, and must close no period."""
+    return invoices.has_due(now=database_now()) and not stale_database.is_stale()
+
+
+def _run_invoices() -> None:
+    invoices.run_invoices(now=database_now())
 
 
 def _may_fold() -> bool:
