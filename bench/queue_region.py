@@ -73,6 +73,9 @@ class ConvergedBackend:
             age_seconds=OBSERVED_AGE_SECONDS,
         )
 
+    def read_usage(self, cluster_id: UUID, node_id: int) -> None:
+        """Give no reading, because few reconciliations take one."""
+
     def read_region_record(self) -> Mapping[str, Any]:
         return {}
 

@@ -109,16 +109,6 @@ def await_nodes(engine, nodes):
     wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
 
 
-def count_instances(engine, ledger):
-    """Count by the jobs that wait, because a call that failed may have started its instance too."""
-
-    def count():
-        numbers = retried(engine.list_waiting)
-        return len(numbers) if ledger.acknowledged <= numbers else None
-
-    return wait_for(count, seconds=TIMEOUT_SECONDS, what="The return of all activated jobs")
-
-
 def test_three_nodes_serve_one_address_and_listen_only_on_their_loopback_ports(stack, cluster, engine):
     await_nodes(engine, 3)
     topology, ports = retried(engine.topology), read_ports(cluster.folder.ports)
@@ -216,14 +206,12 @@ def test_a_time_before_all_faults_is_copied_and_a_recent_one_restored(
     with running_cluster(stack, cluster.customer, **source, **with_size(size), release=release) as copy:
         first.check(copy.client)
         copy.client.create(-1, -2)
-    later.check(engine)
-    started |= {copy.id: 2, cluster.id: count_instances(engine, later)}
+    started |= {copy.id: 2, cluster.id: later.check(engine)}
 
     cluster.change("restore-to-time", as_of=recently)
-    before = count_instances(engine, ledger)
+    restored = ledger.check(engine)
     ledger.create(engine, 3)
-    ledger.check(engine)
-    started[cluster.id] += count_instances(engine, ledger) - before
+    started[cluster.id] += ledger.check(engine) - restored
     assert not any(node.keeps_previous for node in cluster.folder.nodes())
 
 

@@ -78,8 +78,8 @@ class Ledger:
         self.create(engine, 3)
         self.check(engine)
 
-    def check(self, engine: EngineClient) -> None:
-        """Assert that each acknowledged instance waits exactly once, and that no unknown one does.
+    def check(self, engine: EngineClient) -> int:
+        """Assert that each acknowledged instance waits exactly once, and that no unknown one does. Return their number.
 
         Jobs are activated only briefly, so that those in a lost response come back.
         """
@@ -92,3 +92,4 @@ class Ledger:
                 keys[number].add(key)
         assert keys.keys() <= self.attempted
         assert not {number for number, found in keys.items() if len(found) > 1}
+        return len(keys)
