@@ -23,6 +23,7 @@ with_database = settings(
 
 @contextmanager
 def rolled_back(time_zone="UTC"):
+    """Undo the block's writes. In another time zone, use only SQL: Django takes every time that it loads for UTC."""
     with transaction.atomic():
         with connection.cursor() as cursor:
             cursor.execute("SELECT set_config('TimeZone', %s, true)", [time_zone])

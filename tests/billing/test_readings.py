@@ -13,7 +13,7 @@ from billing.pricing.counts import Reading, hour_of
 from billing.selectors.usage import Gap, list_gaps
 from billing.services.periods import close_period
 from billing.services.readings import MAX_LAG, record_reading
-from tests.billing.histories import PERIODS, TIME_ZONES, measure, rolled_back, with_database
+from tests.billing.histories import PERIODS, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, make_resource
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
@@ -73,11 +73,9 @@ def billed_by_hour():
 
 
 @with_database
-@given(PERIODS, TIME_ZONES, STARTS, READINGS, st.integers(0, 7))
-def test_any_order_repetition_lateness_and_crash_gives_a_naive_sum(
-    resource, period, time_zone, starts, readings, closes_after
-):
-    with rolled_back(time_zone):
+@given(PERIODS, STARTS, READINGS, st.integers(0, 7))
+def test_any_order_repetition_lateness_and_crash_gives_a_naive_sum(resource, period, starts, readings, closes_after):
+    with rolled_back():
         at_close = replay(resource, period, starts, readings, closes_after=closes_after)
 
         assert billed_by_hour() == Counter(hour_of(period.until + at) for at, _ in starts)

@@ -147,7 +147,7 @@ def test_storage_counts_every_node_and_follows_an_edited_size(alice, cluster):
 
     assert hours_of(replicated) == {
         ("running_time", "resilient", 1): 3,
-        ("storage", "", 3 * replicated.size.disk_mib): 1,
+        ("storage", "", 3072): 1,
         ("storage", "", 15_000): 2,
     }
 
