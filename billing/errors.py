@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from common.errors import Conflict, EntitlementExceeded, Temporary
+from common.errors import Conflict, ControlPlaneError, EntitlementExceeded, InvalidRequest, NotFound, Temporary
 
 
 class LimitReached(EntitlementExceeded):
@@ -13,6 +13,18 @@ class InvoiceFinal(Conflict):
     """The action needs a draft."""
 
     code = "invoice_final"
+
+
+class NoElectronicInvoice(NotFound):
+    """EN 16931 cannot express this invoice, or it is still a draft."""
+
+    code = "no_electronic_invoice"
+
+
+class PdfUnavailable(ControlPlaneError):
+    """This server cannot write PDFs until an operator acts."""
+
+    code = "pdf_unavailable"
 
 
 class NumbersHeld(Conflict):
@@ -31,3 +43,9 @@ class ProviderUnavailable(Temporary):
     """The payment provider gave no usable answer, so a request to it may or may not have had its effect."""
 
     code = "payment_provider_unavailable"
+
+
+class CouponNotUsable(InvalidRequest):
+    """No coupon has this code, or the organization cannot redeem it."""
+
+    code = "coupon_not_usable"

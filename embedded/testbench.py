@@ -72,7 +72,8 @@ class Testbench:
     def migrate(self) -> None:
         """Migrate the database as its owner, and fill the catalogue, as an installation would."""
         self._manage("owner", "migrate", "--no-input", "--verbosity", "0")
-        self._manage("system", "bootstrap")
+        # A published price book cannot be removed, so each test brings the prices that it needs.
+        self._manage("system", "bootstrap", "--without-prices")
 
     def start_for_tests(self) -> dict[str, str]:
         """Start and migrate, keep copies for `reset`, and return the environment of a process that runs tests."""

@@ -29,6 +29,7 @@ from provisioning.api.base import (
 )
 from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
 from provisioning.errors import NoEndpointYet
+from provisioning.selectors.costs import size_offers
 from provisioning.spec import ClusterRequest
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
@@ -56,7 +57,9 @@ class CatalogueView(ActorView):
     )
     def get(self, request: Request) -> Response:
         """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
-        return Response(represent.catalogue(selectors.catalogue()))
+        options = selectors.catalogue()
+        offers = size_offers(self.actor, [*options.sizes, *options.unsupported_sizes])
+        return Response(represent.catalogue(options, offers))
 
 
 class ClustersView(WriteView):

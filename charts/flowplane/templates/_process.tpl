@@ -55,6 +55,9 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- if hasKey $values.options "billingDueDays" }}
   - {name: FLOWPLANE_BILLING_DUE_DAYS, value: {{ int64 $values.options.billingDueDays | quote }}}
   {{- end }}
+  {{- with $values.options.billingCurrency }}
+  - {name: FLOWPLANE_BILLING_CURRENCY, value: {{ quote . }}}
+  {{- end }}
   - {name: FLOWPLANE_TOKEN_LIFETIME_SECONDS, value: {{ int64 $values.options.tokenLifetimeSeconds | quote }}}
   - {name: FLOWPLANE_MFA, value: {{ ternary "on" "off" $values.options.mfa | quote }}}
   {{- if eq (toString ($values.signIn).operatorMfa) "false" }}
