@@ -27,7 +27,7 @@ class CardPayment:
     """A charge, or with a negative amount a refund. It has no id if the provider refused to create it.
 
     Attributes:
-        month: the month of a charge's invoice. Unlike an invoice's id and number, it survives a restored database.
+        month: the month of a charge's invoice. Unlike an invoice's number, it survives a restored database.
         is_prepared: the charge has not been confirmed, so no money has moved.
     """
 

@@ -18,6 +18,8 @@ from billing.providers import stripe_amounts
 from billing.providers.base import Card, CardPayment, SignedEvent
 from common.errors import InvalidRequest
 
+# The version that stripe-mock checks our requests against. The library's types describe a later one.
+API_VERSION = "2026-08-26.dahlia"
 TIMEOUT_SECONDS = 20
 # How far an event's timestamp may be from now. The library alone would accept any time in the future.
 EVENT_TOLERANCE_SECONDS = 300
@@ -59,6 +61,7 @@ class StripeProvider:
         self._webhook_secret = webhook_secret
         self._api = stripe.StripeClient(
             secret_key,
+            stripe_version=API_VERSION,
             base_addresses={"api": api_url, "connect": api_url, "files": api_url, "meter_events": api_url},
             # The clock process tries again, after it has read what happened.
             max_network_retries=0,
@@ -80,10 +83,10 @@ class StripeProvider:
     def start_card_setup(self, customer_id: str, return_url: str) -> str:
         """Open a Checkout session, which attaches the card to the customer for charges in their absence."""
         session = self._api.checkout.sessions.create(
-            {
+            {  # type: ignore[typeddict-unknown-key]
                 "mode": "setup",
                 "customer": customer_id,
-                "allowed_payment_method_types": ["card"],
+                "payment_method_types": ["card"],
                 "success_url": return_url,
                 "cancel_url": return_url,
             }
@@ -112,12 +115,12 @@ class StripeProvider:
         """Create an intent without confirming it."""
         try:
             intent = self._api.payment_intents.create(
-                {
+                {  # type: ignore[typeddict-unknown-key]
                     "amount": stripe_amounts.to_stripe(amount, invoice.currency),
                     "currency": invoice.currency.lower(),
                     "customer": customer_id,
                     "payment_method": card_id,
-                    "allowed_payment_method_types": ["card"],
+                    "payment_method_types": ["card"],
                     "description": f"Invoice {invoice.number}",
                     "metadata": {_MONTH_KEY: invoice.month.isoformat()},
                 }

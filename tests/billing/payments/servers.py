@@ -13,6 +13,7 @@ from pathlib import Path
 from queue import Queue
 from urllib.parse import parse_qsl, urlencode
 
+from billing.providers.stripe import API_VERSION
 from embedded.scratch import free_port
 from engine.tests.go_tools import build_go_tool
 
@@ -24,13 +25,14 @@ import sys, aiohttp.web, localstripe.server as server
 type(server.store).dump_to_disk = lambda store: None
 aiohttp.web.run_app(server.app, host=sys.argv[1], port=int(sys.argv[2]))
 """
-UNKNOWN_TO_LOCALSTRIPE = ("allowed_payment_method_types[0]", "description", "off_session")
+UNKNOWN_TO_LOCALSTRIPE = ("description", "off_session")
 
 
 def call(port, method, path, fields=()):
     """Return the status and the JSON of a server's answer."""
     form = urlencode(fields)
     headers = {"Authorization": f"Bearer {SECRET_KEY}", "Content-Type": "application/x-www-form-urlencoded"}
+    headers["Stripe-Version"] = API_VERSION
     connection = HTTPConnection(HOST, port, timeout=30)
     try:
         connection.request(method, *((f"{path}?{form}", None) if method == "GET" else (path, form)), headers)
@@ -127,7 +129,10 @@ def run_stripe():
     with LoopbackStripe() as server, ExitStack() as stack:
         # Without an address for HTTPS, stripe-mock would open that port on all interfaces.
         addresses = ["-http-addr", f"{HOST}:{server.mock_port}", "-https-addr", f"{HOST}:{free_port()}"]
-        for command in ([mock, *addresses], [sys.executable, "-c", LOCALSTRIPE, HOST, str(server.local_port)]):
+        for command in (
+            [mock, "-strict-version-check", *addresses],
+            [sys.executable, "-c", LOCALSTRIPE, HOST, str(server.local_port)],
+        ):
             process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL))
             stack.callback(process.kill)
         _wait_for_port(server.mock_port)

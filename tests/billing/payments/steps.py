@@ -66,7 +66,7 @@ def list_taken(stripe):
 
 
 def list_refunded(stripe):
-    return [refund["amount"] for refund in stripe.list("refunds")]
+    return sorted(refund["amount"] for refund in stripe.list("refunds"))
 
 
 def render_mails(kind):

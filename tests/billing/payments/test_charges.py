@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 
+from billing.enums import Meter
 from billing.models import Payer, Payment
 from billing.providers import load_provider, stripe_amounts
 from billing.services import cards, payments
@@ -32,6 +33,7 @@ from tests.billing.rows import make_price_book
 pytestmark = pytest.mark.django_db
 
 HOUR = timedelta(hours=1)
+INSTANCES_OF_AN_INVOICE = 1_532_000
 
 
 def refuse(stripe, path, code):
@@ -148,18 +150,18 @@ def test_an_amount_that_stripe_refuses(stripe, alice, code, label):
 
 
 @pytest.mark.parametrize(
-    ("currency", "fee", "at_stripe", "written_off"),
+    ("currency", "total", "at_stripe", "written_off"),
     [("JPY", 1234, 1234, 0), ("ISK", 1234, 123_400, 0), ("KWD", 5124, 5120, 4), ("MGA", 500_099, 5000, 99)],
 )
-def test_amounts_are_sent_in_stripes_units(stripe, alice, settings, currency, fee, at_stripe, written_off):
+def test_amounts_are_sent_in_stripes_units(stripe, alice, settings, currency, total, at_stripe, written_off):
     settings.BILLING_CURRENCY = currency
-    make_price_book(prices=(), currency=currency, monthly_fee=fee)
+    make_price_book(prices=[(Meter.INSTANCES, "", 0, total, INSTANCES_OF_AN_INVOICE)], currency=currency)
     invoice = issue(alice)
     add_card(stripe, alice)
     run_clock()
     assert list_taken(stripe) == [at_stripe]
     settled = {"write_off": 0} | dict(Payment.objects.values_list("method", "amount"))
-    assert settled == {"card": fee - written_off, "write_off": written_off}
+    assert settled == {"card": total - written_off, "write_off": written_off}
     assert state_of(invoice) == ("Paid", 0)
 
 

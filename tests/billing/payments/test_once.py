@@ -114,5 +114,4 @@ def test_a_database_that_lost_even_the_invoice_and_the_customer_does_not_charge_
     add_card(stripe, alice)
     run_clock()
 
-    assert invoice.pk != lost.pk
     assert (len(stripe.list("customers")), list_taken(stripe), state_of(invoice)) == (1, [lost.total], ("Paid", 0))
