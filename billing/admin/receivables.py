@@ -166,7 +166,7 @@ class ReceivableAdmin(OperatorAdmin):
             row,
             grant,
             title="Grant more time",
-            explanation=f"{row.organization} can create clusters until then, despite all invoices that are overdue now.",
+            explanation=f"{row.organization} can create clusters until then, despite the invoices now overdue.",
             success="The organization has more time.",
             form_class=MoreTimeForm,
         )

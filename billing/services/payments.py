@@ -36,7 +36,7 @@ def describe_payment(payment: Payment) -> audit.Changes:
 
 @lock_invoices()
 def record_transfer(*, actor: Actor, invoice_id: UUID, amount: int, reference: str) -> None:
-    """Record money that arrived by bank, or with a negative amount was sent back. Raises `Conflict` or `InvalidRequest`.
+    """Record a transfer to us, or with a negative amount one back. Raises `Conflict` or `InvalidRequest`.
 
     More than the balance may arrive. The rest is then a refund that is due.
     """

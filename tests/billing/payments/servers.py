@@ -1,4 +1,4 @@
-"""Stripe on loopback. stripe-mock checks the shape of every request, and localstripe then answers it from its memory."""
+"""Stripe on loopback. stripe-mock checks the shape of every request, and localstripe then answers it."""
 
 import json
 import socket
