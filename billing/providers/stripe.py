@@ -83,7 +83,7 @@ class StripeProvider:
     def start_card_setup(self, customer_id: str, return_url: str) -> str:
         """Open a Checkout session, which attaches the card to the customer for charges in their absence."""
         session = self._api.checkout.sessions.create(
-            {  # type: ignore[typeddict-unknown-key]
+            {  # type: ignore[arg-type]
                 "mode": "setup",
                 "customer": customer_id,
                 "payment_method_types": ["card"],
