@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from urllib.parse import urlsplit
 
 from django.http import HttpRequest
 from django.http.response import HttpResponseBase
@@ -18,6 +19,12 @@ _DIRECTIVES = {
     "frame-ancestors": "'none'",
 }
 POLICY = "; ".join(f"{name} {sources}" for name, sources in _DIRECTIVES.items())
+
+
+def allow_connection(response: HttpResponseBase, url: str) -> None:
+    """Let this one page's scripts also call the origin of a validated address."""
+    parts = urlsplit(url)
+    response["Content-Security-Policy"] = f"{POLICY}; connect-src 'self' {parts.scheme}://{parts.netloc}"
 
 
 class ContentSecurityPolicyMiddleware:

@@ -9,6 +9,8 @@ from django.utils import timezone
 from django.views.decorators.http import require_GET
 
 from common.errors import NotFound
+from console.csp import allow_connection
+from console.workflows.decoder import endpoint_of
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.picture import draw_picture
@@ -70,8 +72,10 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
         return f"#step-{quote(element_id)}" if element_id in listed else ""
 
     diagram = page.ask_part("definitions", shown["definition_key"], "diagram")
+    endpoint = endpoint_of(page) if variables else ""
     context = {
         "instance": shown,
+        "decoder_endpoint": endpoint,
         "repair": repair,
         "diagram": diagram,
         "picture": draw_picture(diagram, shown["elements"], link, taken_flows=shown["taken_flows"]),
@@ -79,7 +83,10 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
         "timeline": timeline | draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now()),
         "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},
     }
-    return page.render("instance", context)
+    response = page.render("instance", context)
+    if endpoint:
+        allow_connection(response, endpoint)
+    return response
 
 
 def _list_instances(page: ViewPage, form: InstanceFilterForm) -> Json:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import alerts, instances, lists, overview, repairs
+from console.workflows import alerts, decoder, instances, lists, overview, repairs
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -23,6 +23,7 @@ urlpatterns = [
     path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),
     path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),
+    path(f"{_VIEW}/decoder", decoder.decoder, name="view_decoder"),
     path(f"{_VIEW}/jobs", lists.jobs, name="view_jobs"),
     path(f"{_VIEW}/timers", lists.timers, name="view_timers"),
     path(f"{_VIEW}/subscriptions", lists.subscriptions, name="view_subscriptions"),

@@ -34,6 +34,7 @@ WITHOUT_EVENT = {
     "/oauth/token": "changes nothing: tokens are not stored",
     "/organizations/switch": "changes nothing but the session",
     "/invitations/<str:token>": "shows the invitation",
+    "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",

@@ -5,6 +5,7 @@ from html import unescape
 
 import pytest
 
+from console.csp import POLICY
 from embedded.http_client import wait_for
 from embedded.scratch import free_port
 from provisioning import services
@@ -194,3 +195,15 @@ def test_the_finder_opens_an_instance_below_the_private_prefix(user, view, order
     assert f'action="{view}/find"' in text_of(user, page("cluster", orders.row.pk))
     response = user.get(f"{view}/find", {"q": key, "cluster": orders.row.pk, "open": "first"})
     assert response["Location"] == f"{view}/instances/{key}"
+
+
+def test_only_an_instances_page_may_call_the_readers_decoder(user, view, view_engine, process):
+    instance = f"instances/{view_engine.start(process)}"
+
+    def policy_of(path):
+        return user.get(f"{view}/{path}")["Content-Security-Policy"]
+
+    assert policy_of(f"{instance}?endpoint=https://codec.example") == POLICY
+    user.post(f"{view}/decoder", {"endpoint": "https://codec.example:8443/decode;v=1"})
+    assert policy_of(instance) == f"{POLICY}; connect-src 'self' https://codec.example:8443"
+    assert {policy_of(path) for path in ("instances", "decoder", f"repairs/new/cancel?process={process}")} == {POLICY}

@@ -8,6 +8,7 @@ from playwright.sync_api import expect
 from embedded.http_client import wait_for
 from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
 from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
+from tests.e2e.encrypted_variables import decode_variables
 from tests.e2e.page_checks import PageChecker
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -20,7 +21,7 @@ PLACES = "[...document.querySelectorAll('.band, #live-history')].map((part) => p
 
 
 @pytest.mark.timeout(900)
-def test_from_the_overview_to_a_repaired_instance(stack):
+def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
     with browser() as context:
         ada = BrowserUser(context.pages[0], stack.public_url)
         page, checker = ada.page, PageChecker(ada)
@@ -42,6 +43,7 @@ def test_from_the_overview_to_a_repaired_instance(stack):
         key = find_instance_in_picture(page, checker)
         retry_and_migrate(page, checker, shop)
         set_missing_variable(ada, checker, shop, cluster)
+        decode_variables(ada, checker, shop, cluster, tmp_path, refresh)
         page.keyboard.press("Control+k")
         page.keyboard.type(key)
         page.keyboard.press("Enter")

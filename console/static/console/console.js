@@ -85,4 +85,7 @@
     // The tab's address names the organization. After a redirect, the address that people copy must name it too.
     if (tab.pathname === location.pathname && !location.search) history.replaceState(null, "", tab.href + location.hash);
   }
+
+  // The tab may hold keys that decode variables. They must not outlast a sign-out.
+  if (!document.getElementById("account-menu")) sessionStorage.clear();
 })();
