@@ -218,6 +218,14 @@ def title_of(kind: OperationKind, *, is_drill: bool, is_to_time: bool = False) -
     return _DRILLS[kind] if is_drill and kind in _DRILLS else label_for(kind).text
 
 
+def operation_title(operation: OperationDetail) -> str:
+    """Return an operation's title. Restore tests and rollbacks have their own titles."""
+    rollback = rollback_title(operation.kind, operation.changes)
+    return rollback or title_of(
+        operation.kind, is_drill=operation.drill_of is not None, is_to_time="as_of" in operation.changes
+    )
+
+
 def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each changed cluster field."""
     changes = _with_readable_time(changes)

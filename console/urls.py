@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from django.urls import path
 
+from console.notifications import views as notifications
 from console.views import (
     account,
     archives,
@@ -35,6 +36,8 @@ urlpatterns = [
     path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
     path("find", finder.find, name="find"),
+    path("notifications", notifications.notification_list, name="notifications"),
+    path("notifications/read", notifications.notifications_read, name="notifications_read"),
     path("clusters", clusters.cluster_list, name="clusters"),
     path("clusters/new", clusters.cluster_new, name="cluster_new"),
     path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),

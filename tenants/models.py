@@ -83,6 +83,8 @@ class Membership(OwnedByOrganization):
     user = models.ForeignKey(User, on_delete=models.CASCADE, related_name="memberships")
     role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # The latest first.
+    read_notifications = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
 
     class Meta:
         constraints = [

@@ -96,6 +96,12 @@ def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
     return slice_newest_first(members, page)
 
 
+def read_notifications(actor: Actor) -> set[UUID]:
+    """Return the ids of the notifications that the user has read in this organization. One query."""
+    own = Membership.objects.for_organization(actor.organization).filter(user_id=actor.principal_id)
+    return set(own.values_list("read_notifications", flat=True).first() or ())
+
+
 def grantable_roles(actor: Actor) -> list[Role]:
     """Return the roles that the actor may grant, most privileged first. No query."""
     allowed = grantable_with(actor.permissions)
@@ -159,6 +165,14 @@ def last_used_credential(actor: Actor, audience_id: UUID | None) -> Credential |
     actor.require(Permission.CREDENTIALS_READ)
     live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
     return live.order_by(F("last_used_at").desc(nulls_last=True), "-created_at").first()
+
+
+def expiring_credentials(actor: Actor, *, ahead: timedelta, behind: timedelta) -> list[tuple[Credential, datetime]]:
+    """Return the enabled credentials that expire around now, each with that time, the earliest first. One query."""
+    actor.require(Permission.CREDENTIALS_READ)
+    live = Credential.objects.for_organization(actor.organization).filter(revoked_at=None, disabled_at=None)
+    rows = live.filter(audience__closed_at=None, expires_at__range=(Now() - behind, Now() + ahead))
+    return [(row, row.expires_at) for row in rows.order_by("expires_at")[:MAX_LIMIT] if row.expires_at]
 
 
 def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> Credential:

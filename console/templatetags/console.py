@@ -32,9 +32,8 @@ from console.labels import (
     format_layout,
     format_mebibytes,
     label_for,
+    operation_title,
     release_direction,
-    rollback_title,
-    title_of,
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
@@ -47,6 +46,7 @@ from tenants.actor import Actor
 register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
+register.filter(operation_title)
 register.filter(release_direction)
 register.filter("audited", audited_changes_of)
 register.filter("audit_sentence", sentence_for)
@@ -117,15 +117,6 @@ def sentence_case(heading: str) -> str:
 def stage_label(stage: str) -> str:
     """Return a stage's name as the forms show it."""
     return STAGE_LABELS.get(stage, stage)
-
-
-@register.filter
-def operation_title(operation: OperationDetail) -> str:
-    """Return an operation's title. Restore tests and rollbacks have their own titles."""
-    rollback = rollback_title(operation.kind, operation.changes)
-    return rollback or title_of(
-        operation.kind, is_drill=operation.drill_of is not None, is_to_time="as_of" in operation.changes
-    )
 
 
 @register.filter

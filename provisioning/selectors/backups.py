@@ -59,7 +59,7 @@ class BackupDetail:
 def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[BackupDetail]:
     """Return the organization's backups, or one cluster's, newest first and without deleted ones. One query."""
     actor.require(Permission.CLUSTERS_READ)
-    rows = _annotated_backups(actor).exclude(state=BackupState.REMOVED)
+    rows = annotated_backups(actor).exclude(state=BackupState.REMOVED)
     if cluster_id is not None:
         rows = rows.filter(cluster_id=cluster_id)
     found = slice_newest_first(rows, page)
@@ -73,13 +73,14 @@ def backup(actor: Actor, backup_id: UUID) -> BackupDetail:
         NotFound: no such backup in the actor's organization.
     """
     actor.require(Permission.CLUSTERS_READ)
-    row = _annotated_backups(actor).filter(pk=backup_id).first()
+    row = annotated_backups(actor).filter(pk=backup_id).first()
     if row is None:
         raise NotFound("There is no such backup in this organization.")
     return _backup_detail(row)
 
 
-def _annotated_backups(actor: Actor) -> QuerySet[Backup]:
+def annotated_backups(actor: Actor) -> QuerySet[Backup]:
+    """Return the organization's backups with `drill_id` and `is_cancelled`."""
     copies = Operation.objects.filter(organization=OuterRef("organization"), cluster__drill_of=OuterRef("pk"))
     drills = copies.filter(kind=OperationKind.CREATE, state__in=OPEN_STATES)
     rows = Backup.objects.for_organization(actor.organization).select_related("cluster__region")

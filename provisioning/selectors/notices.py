@@ -1,13 +1,67 @@
-"""Read the operators' announcements."""
+"""Read what users should be told: the operators' announcements, and what has happened in their organization."""
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
+from typing import Any
+
+from django.db.models import Case, F, OuterRef, Q, Subquery, When
 from django.db.models.functions import Now
 
-from provisioning.models import Announcement
+from provisioning.enums import OPEN_STATES, BackupState, OperationKind, OperationState
+from provisioning.models import Announcement, Backup, Cluster, Operation
+from provisioning.selectors.backups import annotated_backups
+from provisioning.selectors.operations import OperationDetail, operations_matching
+from provisioning.spec import Lifecycle
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+# The most of each kind.
+LIMIT = 10
 
 
 def announcements() -> list[str]:
     """Return the current announcements. One query."""
     current = Announcement.objects.exclude(ends_at__lte=Now()).order_by("ends_at", "text")
     return list(current.values_list("text", flat=True))
+
+
+def clusters_with_alerts(actor: Actor) -> list[Cluster]:
+    """Return the running clusters whose view had an open alert when they were last observed. One query."""
+    actor.require(Permission.WORKFLOWS_READ)
+    rows = Cluster.objects.for_organization(actor.organization).named()
+    return list(rows.filter(lifecycle=Lifecycle.RUNNING, attention__gt=0).order_by("name")[:LIMIT])
+
+
+def waiting_operations(actor: Actor) -> list[OperationDetail]:
+    """Return the open operations whose last attempt ended in an error."""
+    return operations_matching(actor, Q(state__in=OPEN_STATES) & ~Q(error_code=""), limit=LIMIT)
+
+
+def failed_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
+    """Return the recent failures, except those that `failed_backups` has."""
+    has_failed = Q(state=OperationState.FAILED, finished_at__gt=Now() - span, cluster__drill_of=None)
+    return operations_matching(actor, has_failed & ~Q(kind=OperationKind.BACK_UP), limit=LIMIT)
+
+
+def own_completed_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
+    """Return the actor's operations that have completed recently, except updates, which complete at once."""
+    has_completed = Q(state=OperationState.SUCCEEDED, finished_at__gt=Now() - span)
+    is_own = Q(actor_kind=actor.kind, actor_label=actor.label)
+    return operations_matching(actor, has_completed & is_own & ~Q(kind=OperationKind.UPDATE), limit=LIMIT)
+
+
+def failed_backups(actor: Actor, span: timedelta) -> list[tuple[Backup, datetime]]:
+    """Return the backups that have failed recently, or whose restore test has, each with that time. One query."""
+    actor.require(Permission.CLUSTERS_READ)
+    # A restore test ends with the deletion of its temporary copy.
+    endings = Operation.objects.filter(
+        organization=actor.organization, cluster__drill_of=OuterRef("pk"), kind=OperationKind.DELETE
+    )
+    failed_at = Case(
+        When(state=BackupState.FAILED, then=F("finished_at")),
+        When(state=BackupState.COMPLETED, then=Subquery(endings.order_by("-created_at").values("created_at")[:1])),
+    )
+    rows: Any = annotated_backups(actor).exclude(error_message="")  # annotations are invisible to the type checker
+    recent = rows.annotate(failed_at=failed_at).filter(is_cancelled=False, failed_at__gt=Now() - span)
+    return [(row, row.failed_at) for row in recent.order_by("-failed_at")[:LIMIT]]

@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any, cast
 from uuid import UUID
 
-from django.db.models import Exists, OuterRef, QuerySet
+from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
@@ -132,6 +132,15 @@ def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> S
     found = slice_newest_first(rows, page)
     paces = _paces(actor.organization, found.items)
     return Slice([_operation_detail(row, list(row.steps.all()), paces) for row in found.items], found.next_cursor)
+
+
+def operations_matching(actor: Actor, condition: Q, *, limit: int) -> list[OperationDetail]:
+    """Return the organization's newest operations that meet a condition. At most three queries."""
+    actor.require(Permission.CLUSTERS_READ)
+    rows = _with_steps(Operation.objects.for_organization(actor.organization)).filter(condition)
+    found = list(rows.order_by("-created_at")[:limit])
+    paces = _paces(actor.organization, found)
+    return [_operation_detail(row, list(row.steps.all()), paces) for row in found]
 
 
 def operation(actor: Actor, operation_id: UUID) -> OperationDetail:

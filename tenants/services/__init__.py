@@ -18,6 +18,7 @@ from tenants.services.credentials import (
 )
 from tenants.services.invitations import accept_invitation, invite_member, resend_invitation, revoke_invitation
 from tenants.services.mails import queue_mail, send_overdue_mail
+from tenants.services.notifications import mark_notifications_read
 from tenants.services.organizations import (
     change_role,
     create_organization,
@@ -39,6 +40,7 @@ __all__ = [
     "increment_token_version",
     "invite_member",
     "leave_organization",
+    "mark_notifications_read",
     "open_audience",
     "queue_mail",
     "record_account_change",

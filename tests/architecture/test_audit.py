@@ -33,6 +33,7 @@ pytestmark = pytest.mark.django_db
 WITHOUT_EVENT = {
     "/oauth/token": "changes nothing: tokens are not stored",
     "/organizations/switch": "changes nothing but the session",
+    "/notifications/read": "changes nothing but what the member has read",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
     "/clusters/new/plan": "shows a preview",

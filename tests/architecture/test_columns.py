@@ -26,6 +26,7 @@ REASONS = {
     "tenants.User.password": "hash of the person's password",
     "tenants.Organization.name": "typed by a member when naming the organization",
     "tenants.Membership.role": "one of the roles",
+    "tenants.Membership.read_notifications": "hashes of the ids and states of our own rows",
     "tenants.Invitation.email": "the invitee's address",
     "tenants.Invitation.role": "one of the roles",
     "tenants.Invitation.token_digest": "keyed hash of the link's token",

@@ -27,7 +27,7 @@ CLUSTER_WRITE_PAGES = (
     "cluster_upgrade",
     "cluster_downgrade",
 )
-ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization")
+ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization", "notifications")
 
 
 @pytest.mark.parametrize("role", list(Role))

@@ -46,6 +46,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert_first_load_is_light(ada)
         assert_refresh_disturbs_nothing(ada)
         assert_finder_works_by_keyboard(ada, checker)
+        assert_bell_is_read_by_keyboard(ada, checker)
         assert_theme_is_remembered(ada)
         env_file = ada.create_credential("order workers")
         checker.check()
@@ -119,6 +120,20 @@ def assert_finder_works_by_keyboard(newcomer: BrowserUser, checker: PageChecker)
     page.keyboard.press("ArrowDown")
     page.keyboard.press("Enter")
     page.wait_for_url(overview)
+
+
+def assert_bell_is_read_by_keyboard(newcomer: BrowserUser, checker: PageChecker) -> None:
+    page, count = newcomer.page, newcomer.page.locator("#unread")
+    expect(count).to_have_text("1 unread")
+    page.locator("#bell").press("Enter")
+    expect(page.locator(".notifications .unread")).to_contain_text("orders: “Create” is complete")
+    checker.check()
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    expect(count).to_be_empty()
+    expect(page.locator(".notifications li:not(.unread)")).to_have_count(1)
+    expect(page.get_by_role("button", name="Mark all as read")).to_be_focused()
+    page.keyboard.press("Escape")
 
 
 def assert_theme_is_remembered(newcomer: BrowserUser) -> None:

@@ -1,0 +1,99 @@
+"""The sources of notifications. To add a kind, write a function and list it in `SOURCES`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import timedelta
+
+from django.urls import reverse
+from django.utils import timezone
+from django.utils.timesince import timeuntil
+
+from console.labels import operation_title
+from console.notifications.notification import Notification, Source
+from provisioning import selectors
+from provisioning.enums import BackupState
+from provisioning.selectors import OperationDetail, notices
+from provisioning.verdicts import Verdict
+from tenants.actor import Actor
+from tenants.roles import Permission
+from tenants.selectors import expiring_credentials
+
+SHOWN_FOR = timedelta(days=7)
+EXPIRY_WARNING = timedelta(days=14)
+
+
+def _announcements(_actor: Actor) -> Iterator[Notification]:
+    for text in selectors.announcements():
+        yield Notification(f"announcement/{text}", "Announcement", "", detail=text)
+
+
+def _clusters_with_alerts(actor: Actor) -> Iterator[Notification]:
+    for row in notices.clusters_with_alerts(actor):
+        url = reverse("console:view_attention", args=[row.pk])
+        yield Notification(f"attention/{row.pk}/{row.attention}", f"{row.name} needs attention", "waits", url)
+
+
+def _blocked_operations(actor: Actor) -> Iterator[Notification]:
+    for operation in notices.waiting_operations(actor):
+        if operation.verdict is Verdict.NEEDS_YOU:
+            yield _describe_operation(operation, "needs your action", "waits")
+
+
+def _failed_operations(actor: Actor) -> Iterator[Notification]:
+    for operation in notices.failed_operations(actor, SHOWN_FOR):
+        yield _describe_operation(operation, "has failed", "stops")
+
+
+def _completed_operations(actor: Actor) -> Iterator[Notification]:
+    for operation in notices.own_completed_operations(actor, SHOWN_FOR):
+        yield _describe_operation(operation, "is complete", "done")
+
+
+def _describe_operation(operation: OperationDetail, outcome: str, mark: str) -> Notification:
+    return Notification(
+        f"operation/{operation.id}/{operation.state}/{operation.attempts}",
+        f"{operation.cluster_name}: “{operation_title(operation)}” {outcome}",
+        mark,
+        reverse("console:operation", args=[operation.id]),
+        operation.error_message,
+        operation.finished_at,
+    )
+
+
+def _failed_backups(actor: Actor) -> Iterator[Notification]:
+    for row, failed_at in notices.failed_backups(actor, SHOWN_FOR):
+        what = "a backup" if row.state == BackupState.FAILED else "a restore test"
+        title, url = f"{row.cluster.name}: {what} has failed", reverse("console:backup", args=[row.pk])
+        yield Notification(f"backup/{row.pk}/{failed_at}", title, "stops", url, row.error_message, failed_at)
+
+
+def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
+    for row, expires_at in expiring_credentials(actor, ahead=EXPIRY_WARNING, behind=SHOWN_FOR):
+        key, name = f"credential/{row.pk}/{expires_at}", f"The credential “{row.name}”"
+        if row.audience_id:
+            url = reverse("console:credential", args=[row.audience_id, row.pk])
+        else:
+            url = reverse("console:api_credential", args=[row.pk])
+        if expires_at > timezone.now():
+            yield Notification(key, f"{name} expires in {timeuntil(expires_at, depth=1)}", "waits", url)
+        else:
+            yield Notification(f"{key}/expired", f"{name} has expired", "stops", url, at=expires_at)
+
+
+# Each source, with the permission that its reader needs.
+SOURCES: tuple[tuple[Source, Permission], ...] = (
+    (_announcements, Permission.ORGANIZATION_READ),
+    (_clusters_with_alerts, Permission.WORKFLOWS_READ),
+    (_blocked_operations, Permission.CLUSTERS_READ),
+    (_failed_operations, Permission.CLUSTERS_READ),
+    (_completed_operations, Permission.CLUSTERS_READ),
+    (_failed_backups, Permission.CLUSTERS_READ),
+    (_expiring_credentials, Permission.CREDENTIALS_READ),
+)
+
+
+def notifications_for(actor: Actor) -> list[Notification]:
+    """Return what still lasts, and then what has happened, the newest first."""
+    found = [it for source, permission in SOURCES if permission in actor.permissions for it in source(actor)]
+    return sorted(found, key=lambda it: (it.at is not None, -it.at.timestamp() if it.at else 0))
