@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import os
-import re
 import shutil
 import sys
 import tempfile
@@ -132,11 +131,17 @@ class BrowserUser:
         self.page.get_by_label("Name").fill(name)
         expect(self.page.locator("#preview")).to_contain_text("Start the engine")
 
-    def create_cluster(self) -> str:
-        """Create the previewed cluster and return its id."""
+    def submit_cluster(self) -> str:
+        """Create the previewed cluster, wait on the Connect page for its first credential, and return its id."""
         self._press("Create cluster")
-        self.page.wait_for_url(re.compile(r"/clusters/[0-9a-f-]{36}$"))
-        return self.page.url.rpartition("/")[2]
+        expect(self.page.locator("#first-env-file")).to_be_visible(timeout=PHASE_TIMEOUT_MILLISECONDS)
+        return self.page.url.split("/")[-2]
+
+    def create_cluster(self) -> str:
+        """Create the previewed cluster, open its overview and return its id."""
+        cluster_id = self.submit_cluster()
+        self.open(f"/clusters/{cluster_id}")
+        return cluster_id
 
     def wait_for_phase(self, phase: str) -> None:
         """Wait until the cluster page shows the phase, without reloading it."""

@@ -20,6 +20,7 @@ from console.forms import ClusterForm, ClusterSettingsForm, CopySource, Deletion
 from console.labels import condition_rows
 from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
+from console.views.connect import lead_to_first_credential
 from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
 from provisioning.enums import ConditionType, OperationKind, StepKind, StepState, is_true
@@ -76,7 +77,7 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         if "foresee" in request.POST:
             preview = call_service(form, partial(services.preview, create))
         elif operation := call_service(form, create):
-            return redirect("console:cluster", operation.cluster_id)
+            return lead_to_first_credential(request, operation.cluster_id)
     context = {"form": form, "backup": backup, "point": point, "preview": preview, "quota": cluster_quota(actor)}
     return render(request, "console/cluster_new.html", context, status=status_of(form))
 

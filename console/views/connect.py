@@ -16,12 +16,25 @@ from console import samples
 from console.views.common import no_store, organization_page
 from console.views.credentials import CredentialScope, client_files, load_scope, show_secret_once
 from provisioning import access
+from provisioning.selectors import OperationDetail, operations_of
 from tenants import selectors
 from tenants.actor import Actor
+from tenants.paging import Page
 from tenants.roles import Permission
 from tenants.services import NewSecret
 
 FIRST_CREDENTIAL_NAME = "first steps"
+# The session names the cluster that the user has just created, until its first credential is requested.
+_NEW_CLUSTER_KEY = "new_cluster"
+
+
+def lead_to_first_credential(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
+    """Redirect to a new cluster's Connect page, which will request the first credential by itself.
+
+    The env file needs the endpoint, which comes later. A secret that was created now would have to be kept until then.
+    """
+    request.session[_NEW_CLUSTER_KEY] = str(cluster_id)
+    return redirect("console:cluster_connect", cluster_id)
 
 
 @require_http_methods(["GET", "POST"])
@@ -32,6 +45,8 @@ def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespons
     scope = load_scope(actor, cluster_id)
     if request.method == "GET":
         return _page(request, scope)
+    if _is_new(request, scope):
+        del request.session[_NEW_CLUSTER_KEY]
     try:
         return show_secret_once(request, scope, partial(_create, actor, cluster_id), partial(_page, request, scope))
     except (NotFound, NotPermitted):
@@ -51,6 +66,10 @@ def connect_live(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRe
     return render(request, "console/connect/progress.html", context)
 
 
+def _is_new(request: HttpRequest, scope: CredentialScope) -> bool:
+    return bool(request.session.get(_NEW_CLUSTER_KEY) == str(scope.cluster_id))
+
+
 def _create(actor: Actor, cluster_id: UUID) -> NewSecret:
     # This raises without an endpoint, before a secret is spent on a page that has no env file for it.
     access.connection(actor, cluster_id)
@@ -60,7 +79,14 @@ def _create(actor: Actor, cluster_id: UUID) -> NewSecret:
 def _progress(scope: CredentialScope) -> dict[str, Any]:
     may_read = Permission.CREDENTIALS_READ in scope.actor.permissions
     credential = selectors.last_used_credential(scope.actor, scope.cluster_id) if may_read else None
-    return {"cluster": scope.cluster, "may_read": may_read, "credential": credential}
+    return {"cluster": scope.cluster, "may_read": may_read, "credential": credential, "operation": _creation(scope)}
+
+
+def _creation(scope: CredentialScope) -> OperationDetail | None:
+    """Return the latest operation of a cluster without an endpoint. It says what the page waits for."""
+    if scope.cluster is None or scope.cluster.row.endpoint_grpc:
+        return None
+    return next(iter(operations_of(scope.actor, Page(limit=1), scope.cluster_id)), None)
 
 
 def _page(request: HttpRequest, scope: CredentialScope, created: NewSecret | None = None) -> HttpResponse:
@@ -68,6 +94,7 @@ def _page(request: HttpRequest, scope: CredentialScope, created: NewSecret | Non
     has_rest = bool(context["cluster"].row.endpoint_rest) and context["cluster"].is_managed
     context |= {
         "scope": scope,
+        "is_new": _is_new(request, scope),
         "has_secret": created is not None,
         "submission": uuid4(),
         "process": samples.PROCESS,

@@ -46,6 +46,20 @@ def test_a_new_cluster_offers_its_first_credential_and_shows_the_secret_once(bro
     assert secret not in str([row.get_decoded() for row in Session.objects.all()]) + str(session.cookies)
 
 
+def test_only_the_creators_page_asks_for_the_first_credential_by_itself(browser, alice, bob, form_data) -> None:
+    session, asking = browser(alice), 'id="creating-credential"'
+    url = session.post(page("cluster_new"), form_data)["Location"]
+    waiting = text_of(session, url)
+    assert ("Start the engine" in waiting, asking in waiting) == (True, False)
+    Cluster.objects.update(endpoint_grpc="payments.nowhere.example:26500")
+    assert (asking in text_of(session, url), asking in text_of(browser(bob), url)) == (True, False)
+    assert "fps_" in session.post(url, {"submission": "1"}).text
+    access.revoke_credential(
+        actor=alice.actor, cluster_id=Cluster.objects.get().pk, credential_id=Credential.objects.get().pk
+    )
+    assert asking not in text_of(session, url)
+
+
 def test_the_page_waits_for_the_endpoint(browser, alice, orders) -> None:
     session, url = browser(alice), page("cluster_connect", orders.row.pk)
     live = page("cluster_connect_live", orders.row.pk) + "?starting"

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 from embedded.http_client import wait_for
-from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
+from embedded.screenshots import PASSWORD, BrowserUser, browser
 from embedded.setup import VENV
 from tests.e2e.page_checks import PageChecker
 
@@ -27,10 +27,7 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
         ada.confirm()
         ada.create_organization("Harbour Coffee")
         ada.preview_cluster("tills")
-        cluster_id = ada.create_cluster()
-        offer = page.get_by_role("button", name="Create first credential")
-        expect(offer).to_be_visible(timeout=PHASE_TIMEOUT_MILLISECONDS)
-        offer.click()
+        cluster_id = ada.submit_cluster()
         expect(page.locator("#first-connection")).to_contain_text("No connection yet")
         checker.check()
         assert_each_tab_shows_its_sample(page)
@@ -46,6 +43,10 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
         expect(page.locator("#first-connection")).to_contain_text("We have seen your first connection")
         expect(page.locator("#first-env-file")).to_be_visible()
         checker.check()
+        page.reload()
+        expect(page.locator("main")).to_contain_text("Its secret was shown only once")
+        credentials = page.request.get(f"{stack.public_url}/api/v1/clusters/{cluster_id}/credentials").json()
+        assert len(credentials["items"]) == 1
 
         follow_invitation(ada, f"guest-{ada.email}")
         expect(page.locator("#organization-menu")).to_contain_text("Harbour Coffee")
@@ -68,6 +69,7 @@ def follow_invitation(host: BrowserUser, email: str) -> None:
     page.get_by_label("E-mail address").fill(email)
     page.get_by_role("button", name="Send invitation").click()
     expect(page.locator("main")).to_contain_text(email)
+    page.goto("about:blank")  # a page whose bell finds no session would reload itself
     page.context.clear_cookies()
     link = page.locator(f"article:has-text('{email}') a[href*='/invitations/']")
     wait_for(lambda: host.open("/mailbox") or link.count() or None, seconds=60, what="The invitation")
