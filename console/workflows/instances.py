@@ -41,7 +41,10 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
         "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),
         "steps": [(element_id, element["name"]) for element_id, element in shown["elements"].items()],
     }
-    return page.render("process", context | ({} if page.is_refresh else _list_instances(page, form)))
+    if page.is_refresh and not page.shown_list:
+        return page.render("process", context)
+    context |= _list_instances(page, form)
+    return page.render_list("process", context, context["instances"])
 
 
 @require_GET
@@ -50,7 +53,7 @@ def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
     processes = sorted(page.ask("processes")["items"], key=lambda it: it["name"].casefold())
     context = _list_instances(page, InstanceFilterForm(page.request.GET))
-    return page.render("instances", context | {"processes": processes})
+    return page.render_list("instances", context | {"processes": processes}, context["instances"])
 
 
 @require_GET

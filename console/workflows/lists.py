@@ -13,28 +13,34 @@ from console.workflows.page import Json, ViewPage, view_page
 def jobs(page: ViewPage) -> HttpResponse:
     """Show who works on each job type, and list the open jobs."""
     types = page.ask("job-types")["items"]
-    return page.render("jobs", {"types": types, **_read(page, "jobs", "type", "state", "worker", "process")})
+    context = _read(page, "jobs", "type", "state", "worker", "process")
+    return page.render_list("jobs", context | {"types": types}, types, context["found"])
 
 
 @require_GET
 @view_page("events")
 def timers(page: ViewPage) -> HttpResponse:
     """List the timers, the next one first."""
-    return page.render("timers", _read(page, "timers", "process"))
+    return _render_events(page, "timers", "process")
 
 
 @require_GET
 @view_page("events")
 def subscriptions(page: ViewPage) -> HttpResponse:
     """List the messages, signals and conditions that instances wait for."""
-    return page.render("subscriptions", _read(page, "subscriptions", "kind", "name", "correlation_key", "process"))
+    return _render_events(page, "subscriptions", "kind", "name", "correlation_key", "process")
 
 
 @require_GET
 @view_page("events")
 def messages(page: ViewPage) -> HttpResponse:
     """List the published messages."""
-    return page.render("messages", _read(page, "messages", "state", "name", "correlation_key"))
+    return _render_events(page, "messages", "state", "name", "correlation_key")
+
+
+def _render_events(page: ViewPage, name: str, *filters: str) -> HttpResponse:
+    context = _read(page, name, *filters)
+    return page.render_list(name, context, context["found"])
 
 
 def _read(page: ViewPage, name: str, *filters: str) -> Json:

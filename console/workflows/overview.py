@@ -39,14 +39,16 @@ def attention(page: ViewPage) -> HttpResponse:
     stalls = page.ask("stalls")
     _add_links(page, stalls["items"])
     filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "cursor")}
-    return page.render("attention", {"stalls": stalls, "incidents": page.ask_part("incidents", **filters)})
+    incidents = page.ask_part("incidents", **filters)
+    return page.render_list("attention", {"stalls": stalls, "incidents": incidents}, stalls, incidents)
 
 
 @require_GET
 @view_page("processes")
 def process_list(page: ViewPage) -> HttpResponse:
     """List the deployed processes."""
-    return page.render("processes", {"processes": page.ask("processes")["items"]})
+    processes = page.ask("processes")["items"]
+    return page.render_list("processes", {"processes": processes}, processes)
 
 
 def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:

@@ -18,6 +18,7 @@ from django.utils.safestring import SafeString
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.views.common import organization_page
+from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
@@ -41,6 +42,11 @@ class ViewPage:
     def is_refresh(self) -> bool:
         """Whether an open page asks for its live parts."""
         return "HX-Request" in self.request.headers
+
+    @property
+    def shown_list(self) -> str:
+        """The fingerprint of the list in an open page that asks whether it has changed, or ""."""
+        return self.request.headers.get("Shown-List", "")
 
     def ask(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
@@ -82,6 +88,13 @@ class ViewPage:
         }
         return render(self.request, f"console/workflows/{template}.html", {**shared, **context}, status=status)
 
+    def render_list(self, template: str, context: Mapping[str, Any], *watched: Any) -> HttpResponse:
+        """Render a page with lists, or tell an open one whether the `watched` answers have changed."""
+        fingerprint = fingerprint_of(watched)
+        if self.shown_list:
+            template, context = "parts/changes", {"has_changed": fingerprint != self.shown_list}
+        return self.render(template, {**context, "fingerprint": fingerprint})
+
 
 _BAD_QUESTION = (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
 
@@ -97,6 +110,8 @@ def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> C
             try:
                 return view(page, **arguments)
             except ControlPlaneError as error:
+                if page.shown_list:
+                    return HttpResponse(status=HTTPStatus.NO_CONTENT)
                 # An open page keeps what it shows, and says that it is no longer updated.
                 status = HTTPStatus.OK if page.is_refresh else error.http_status
                 return page.render("problem", {"problem": error.message, "status": error.http_status}, status)

@@ -25,7 +25,8 @@ from tenants.roles import Permission
 @view_page("attention")
 def repair_list(page: ViewPage) -> HttpResponse:
     """List the repairs, the newest first."""
-    return page.render("repairs", {"found": page.ask("repairs", cursor=page.request.GET.get("cursor"))})
+    found = page.ask("repairs", cursor=page.request.GET.get("cursor"))
+    return page.render_list("repairs", {"found": found}, found)
 
 
 @require_GET

@@ -207,3 +207,22 @@ def test_only_an_instances_page_may_call_the_readers_decoder(user, view, view_en
     user.post(f"{view}/decoder", {"endpoint": "https://codec.example:8443/decode;v=1"})
     assert policy_of(instance) == f"{POLICY}; connect-src 'self' https://codec.example:8443"
     assert {policy_of(path) for path in ("instances", "decoder", f"repairs/new/cancel?process={process}")} == {POLICY}
+
+
+def test_each_list_says_when_it_has_changed_and_only_then(user, view, view_engine, process):
+    view_engine.start(process)
+    paths = (*LISTS[1:], f"processes/{process}")
+    shown = {path: re.search(r'"Shown-List": "(\w+)"', text_of(user, f"{view}/{path}"))[1] for path in paths}
+
+    def has_changed(path):
+        answer = user.get(f"{view}/{path}", headers={"HX-Request": "true", "Shown-List": shown[path]}).text
+        assert answer.strip().startswith("<span"), answer
+        return "data-poll" not in answer
+
+    # Stalls that earlier tests have caused may still be coming in.
+    assert [path for path in paths if path != "attention" and has_changed(path)] == []
+    view_engine.start(process)
+    view_engine.fail_job(process)
+    view_engine.command("messages/publication", {"name": "other", "correlationKey": "o-9", "timeToLive": 60_000})
+    user.post(f"{view}/repairs/new/cancel?instance={view_engine.start(process)}")
+    assert [path for path in paths if not has_changed(path)] == []

@@ -52,6 +52,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
             ada.open(f"{cluster}/view/{path}")
             expect(page.locator("tbody tr").first).to_be_visible()
             checker.check()
+        assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
         assert ada.errors == []
         ada.open(f"{cluster}/view/instances/1")
         checker.check()
@@ -133,6 +134,21 @@ def set_missing_variable(ada, checker, shop, cluster):
     page.get_by_role("button", name="Set and retry").click()
     expect(page.locator("#instance-repair")).to_have_text("The retry has succeeded.")
     expect(page.locator("#variables")).to_contain_text(re.compile(r'postcode\s+"20457"'))
+
+
+def assert_list_reports_changes_without_moving(ada, checker, shop, cluster):
+    page, notice = ada.page, ada.page.get_by_text("This list has changed")
+    ada.open(f"{cluster}/view/instances")
+    first = page.locator("tbody a").first
+    key, place = first.inner_text(), first.bounding_box()
+    first.select_text()
+    expect(notice).to_be_hidden()
+    added = shop.start("labels", postcode="20095")
+    expect(notice).to_be_visible()
+    assert (page.evaluate("getSelection().toString()"), first.bounding_box()) == (key, place)
+    checker.check()
+    page.get_by_role("link", name="Refresh").click()
+    expect(first).to_have_text(added)
 
 
 def refresh(page, part):
