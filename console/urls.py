@@ -43,6 +43,7 @@ urlpatterns = [
     path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),
     path(_CLUSTER, clusters.cluster_page, name="cluster"),
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
+    path(f"{_CLUSTER}/nodes", clusters.cluster_nodes, name="cluster_nodes"),
     path(f"{_CLUSTER}/settings", clusters.cluster_settings, name="cluster_settings"),
     path(f"{_CLUSTER}/delete", clusters.cluster_delete, name="cluster_delete"),
     path(f"{_CLUSTER}/connect", connect.connect, name="cluster_connect"),

@@ -18,12 +18,13 @@ from common.errors import NotFound
 from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
+from console.nodes import node_table
 from console.views.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
 from console.views.connect import lead_to_first_credential
-from provisioning import policy, selectors, services
+from provisioning import policy, selectors, services, topology
 from provisioning.conditions import code_of
-from provisioning.enums import ConditionType, OperationKind, StepKind, StepState, is_true
+from provisioning.enums import OperationKind, StepKind, StepState
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
@@ -120,6 +121,15 @@ def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
 @organization_page
 def _live_fragment(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     return render(request, "console/overview/refresh.html", _cluster_context(actor, cluster_id))
+
+
+@require_GET
+@organization_page
+def cluster_nodes(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Render the overview's nodes and partitions as the engine reports them."""
+    detail = selectors.cluster(actor, cluster_id)
+    nodes = node_table(detail, topology.leadership_of(actor, detail))
+    return render(request, "console/overview/nodes.html", {"cluster": detail, "nodes": nodes, "is_refresh": True})
 
 
 @require_http_methods(["GET", "POST"])
@@ -223,8 +233,7 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     return {
         "cluster": detail,
         "conditions": condition_rows(detail.conditions, already_shown=_shown_messages(detail, operation)),
-        # Flowplane stores no state of single nodes. It knows that all are healthy when nothing is left to do.
-        "are_nodes_healthy": detail.is_available and is_true(detail.conditions, ConditionType.UP_TO_DATE),
+        "nodes": node_table(detail),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),

@@ -29,13 +29,9 @@ def test_sizes_are_a_table_of_figures(browser, alice):
     assert rows["Small"][:3] == ["Stops while a node restarts", "1", "1"]
 
 
-def test_nodes_are_called_healthy_only_when_the_cluster_is(browser, alice, orders):
-    session, url = browser(alice), page("cluster", orders.row.pk)
-    assert "dot full" not in text_of(session, url)
-    make_healthy(orders.row)
-    text = text_of(session, url)
-    assert "1 node, 1 partition. All are healthy." in text
-    assert text.count("dot full") == 1
+def test_a_healthy_cluster_shows_its_layout_and_no_conditions(browser, alice, orders):
+    text = text_of(browser(alice), page("cluster", make_healthy(orders.row).pk))
+    assert "All are healthy.<br>1 node, 1 partition." in text
     assert "Conditions" not in text
 
 

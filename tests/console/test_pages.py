@@ -17,7 +17,14 @@ from tests.console.pages import Browser, page
 from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
 from tests.provisioning.rows import make_backup
 
-CLUSTER_PAGES = ("cluster", "cluster_live", "cluster_connect", "cluster_connect_live", "cluster_backups")
+CLUSTER_PAGES = (
+    "cluster",
+    "cluster_live",
+    "cluster_nodes",
+    "cluster_connect",
+    "cluster_connect_live",
+    "cluster_backups",
+)
 CLUSTER_WRITE_PAGES = (
     "cluster_settings",
     "cluster_suspend",

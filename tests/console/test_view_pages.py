@@ -226,3 +226,10 @@ def test_each_list_says_when_it_has_changed_and_only_then(user, view, view_engin
     view_engine.command("messages/publication", {"name": "other", "correlationKey": "o-9", "timeToLive": 60_000})
     user.post(f"{view}/repairs/new/cancel?instance={view_engine.start(process)}")
     assert [path for path in paths if not has_changed(path)] == []
+
+
+@pytest.mark.usefixtures("view")
+def test_the_engine_names_the_leader_and_its_token_stays_in_the_web_process(user, orders):
+    Cluster.objects.update(endpoint_rest=f"https://{orders.row.endpoint_grpc}")
+    text = text_of(user, page("cluster_nodes", orders.row.pk))
+    assert ("Leads </span>1<" in text, ">Running<" in text, "eyJ" in text) == (True, True, False)

@@ -42,6 +42,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         ada.open(f"/clusters/{cluster_id}")
         ada.wait_for_phase("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
+        expect(ada.page.locator("#nodes .leads")).to_have_text("Leads 1")
         checker.check()
         assert_first_load_is_light(ada)
         assert_refresh_disturbs_nothing(ada)

@@ -1,0 +1,57 @@
+"""The table of a cluster's nodes and partitions."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from console.labels import Label
+from provisioning.enums import ConditionType, Phase, is_true
+from provisioning.selectors import ClusterDetail
+
+_RUNNING = Label("Running", "runs")
+
+
+@dataclass(frozen=True, slots=True)
+class NodeRow:
+    """A node, with the partitions that it is known to lead."""
+
+    number: int
+    state: Label
+    leads: Collection[int] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class NodeTable:
+    """All nodes, and one sentence about them. Every node has a copy of every partition."""
+
+    rows: Sequence[NodeRow]
+    partitions: range
+    summary: str
+
+
+def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None = None) -> NodeTable:
+    """Return what the engine has said of its nodes, or without that what the cluster's conditions imply."""
+    numbers, partitions = range(cluster.row.size.nodes), range(1, cluster.row.partitions + 1)
+    if leadership is None:
+        state, summary = _infer(cluster)
+        return NodeTable([NodeRow(number, state) for number in numbers], partitions, summary)
+    rows = [
+        NodeRow(number, _RUNNING, leadership[number])
+        if number in leadership
+        else NodeRow(number, Label("Not running", "stops"))
+        for number in sorted({*numbers, *leadership})
+    ]
+    has_leaders = set(partitions) <= set().union(*leadership.values())
+    summary = "A filled circle marks the partition’s leader." if has_leaders else "A partition has no leader."
+    return NodeTable(rows, partitions, summary)
+
+
+def _infer(cluster: ClusterDetail) -> tuple[Label, str]:
+    # Flowplane stores no state of single nodes. It knows that all are healthy when nothing is left to do.
+    if cluster.is_available and is_true(cluster.conditions, ConditionType.UP_TO_DATE):
+        return _RUNNING, "All are healthy."
+    if cluster.phase is Phase.SUSPENDED:
+        return Label("Stopped"), "The cluster is suspended."
+    summary = "Every partition has a leader." if cluster.is_available else "Not all are known to be healthy."
+    return Label("Unknown"), summary
