@@ -20,7 +20,7 @@ from console.labels import (
 )
 from console.times import UnreadableTime, parse_time, zone_named
 from provisioning import policy
-from provisioning.selectors import BackupDetail, PointInTime
+from provisioning.selectors import BackupDetail, PointInTime, downgrades_of
 from provisioning.spec import ClusterRequest, version_order
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
@@ -135,6 +135,7 @@ class _SourceFilter:
 
     def __init__(self, source: CopySource | None) -> None:
         self._source = source
+        self._downgrades = downgrades_of(source.release) if source else []
 
     @property
     def initial(self) -> dict[str, Any]:
@@ -154,12 +155,14 @@ class _SourceFilter:
         return self._source is None or size.partitions == self._source.partitions
 
     def release(self, release: Any) -> bool:
-        readable = (release.version, *release.upgrades_from)
-        return release.is_offered and (self._source is None or self._source.release in readable)
+        if self._source is None or release.version in self._downgrades:
+            return bool(release.is_offered)
+        return release.is_offered and self._source.release in (release.version, *release.upgrades_from)
 
     def note(self, release: Any) -> str:
-        is_upgrade = self._source is not None and release.version != self._source.release
-        return ", to test the upgrade" if is_upgrade else ""
+        if self._source is None or release.version == self._source.release:
+            return ""
+        return ", to test the downgrade" if release.version in self._downgrades else ", to test the upgrade"
 
 
 def _region_choices(regions: Sequence[Any]) -> list[tuple[str, str]]:

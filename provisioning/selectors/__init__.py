@@ -38,7 +38,7 @@ from provisioning.selectors.operations import (
     operations_of,
     paces_of,
 )
-from provisioning.selectors.options import Catalogue, catalogue, regions, sizes_for, sizes_on_new_engine
+from provisioning.selectors.options import Catalogue, catalogue, downgrades_of, regions, sizes_for, sizes_on_new_engine
 from provisioning.selectors.reconcile_input import (
     ReconcileInput,
     build_reconcile_input,
@@ -76,6 +76,7 @@ __all__ = [
     "clusters_with_ids",
     "deleted_archive_sources",
     "desired_of",
+    "downgrades_of",
     "due_clusters",
     "former_engine_of",
     "gets_alert_mails",

@@ -39,6 +39,11 @@ def catalogue() -> Catalogue:
     )
 
 
+def downgrades_of(version: str) -> list[str]:
+    """Return the earlier releases that can read what this one writes, even if it is no longer available. One query."""
+    return Release.objects.filter(pk=version).values_list("downgrades_to", flat=True).first() or []
+
+
 def regions() -> list[Region]:
     """Return all regions. One query."""
     return list(Region.objects.order_by("slug"))

@@ -17,9 +17,9 @@ from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
 from tests.console.pages import clusters, operations, page, text_of
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_person
-from tests.provisioning.rows import make_backup, make_healthy
+from tests.provisioning.rows import make_backup, make_healthy, offer_release
 
 Browser = Callable[[Person], WebClient]
 
@@ -223,6 +223,21 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     session.post(page("cluster_new"), form_data)
     copy = clusters(alice).get(name="copy")
     assert copy.data_source == backup
+
+
+def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(browser, alice, backup, form_data) -> None:
+    session, choice = browser(alice), f"stable/{PREVIOUS_RELEASE}"
+    for version in (PREVIOUS_RELEASE, "1.2.0"):
+        offer_release(version)
+    choices = dict(
+        session.get(page("cluster_new"), {"from_backup": backup.pk}).context["form"].fields["release"].choices
+    )
+    assert (choices[choice], "stable/1.2.0" in choices) == (
+        f"Stable: {PREVIOUS_RELEASE} (older), to test the downgrade",
+        False,
+    )
+    session.post(page("cluster_new"), form_data | {"release": choice, "from_backup": backup.pk})
+    assert clusters(alice).get(name="payments").release_id == PREVIOUS_RELEASE
 
 
 def test_a_backup_without_a_compatible_size_shows_a_warning(browser: Browser, alice: Person, healthy: Cluster) -> None:
