@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 
 from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
+from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -56,11 +57,13 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
         check_other_pages(ada, checker, cluster_id)
         check_point_in_time(ada, checker, cluster_id)
+        check_former_engine_pages(ada, checker, stack, cluster_id)
         check_operation_in_progress(ada, checker, cluster_id)
         assert ada.errors == []
         assert_error_clears_on_typing(ada, checker)
         ada.open("/no/such/page")
         checker.check()
+        check_second_factor_pages(ada, checker, stack)
         assert checker.findings == []
         ada.page.evaluate("document.body.style.color = 'gray'")
         checker.check()

@@ -25,6 +25,7 @@ from embedded import screenshots
 from embedded.scratch import free_port
 from tenants.auth import oidc_provider
 from tenants.models import OutgoingMail, User
+from tests.e2e.page_checks import PageChecker
 from tests.sign_in.identity_provider import CLIENT_SECRET
 from tests.sign_in.visitor import (
     PASSWORD,
@@ -351,11 +352,20 @@ def test_an_invitation_survives_the_round_trip_in_a_real_browser(web_url):
     with screenshots.browser() as context:
         page, errors = context.new_page(), []
         page.on("console", lambda message: errors.append(message.text) if message.type == "error" else None)
-        page.goto(web_url + link)
+        checker = PageChecker(screenshots.BrowserUser(page, web_url))
+        for path in ("/accounts/login/", "/accounts/signup/", link):
+            page.goto(web_url + path)
+            checker.check()
         page.get_by_role("link", name="Sign in with Corp ID").click()
         page.get_by_label("Claims").fill(json.dumps(claims_of(address)))
         page.get_by_role("button", name="Allow").click()
         expect(page).to_have_url(web_url + link)
         page.get_by_role("button", name="Accept invitation").click()
         expect(page.get_by_text("Welcome to Organization")).to_be_visible()
-    assert errors == []
+        assert errors == []
+        page.goto("about:blank")  # a page whose bell finds no session would reload itself
+        context.clear_cookies()
+        page.goto(web_url + CALLBACK)
+        expect(page.get_by_role("link", name="Back to sign-in")).to_be_visible()
+        checker.check()
+    assert checker.findings == []
