@@ -1,0 +1,62 @@
+"""Forms for the credentials of clusters and of the REST API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from django import forms
+
+from console.forms.names import name_field
+from console.labels import (
+    label_for,
+)
+from tenants.roles import Permission
+
+_LIFETIMES = [("", "Never"), ("30", "In 30 days"), ("90", "In 90 days"), ("365", "In a year")]
+
+
+class CredentialForm(forms.Form):
+    """A credential for one cluster."""
+
+    name = name_field(help_text="The client that will use it, such as “order workers”.", placeholder="order workers")
+    lifetime_days = forms.ChoiceField(label="Expires", choices=_LIFETIMES, required=False)
+
+    def expires_at(self) -> datetime | None:
+        """Return the expiry time, counted from now."""
+        days = self.cleaned_data["lifetime_days"]
+        return datetime.now(UTC) + timedelta(days=int(days)) if days else None
+
+
+class ApiCredentialForm(CredentialForm):
+    """A REST API credential and its scopes."""
+
+    scopes = forms.MultipleChoiceField(
+        label="Scopes",
+        widget=forms.CheckboxSelectMultiple,
+        error_messages={"required": "Select at least one scope."},
+    )
+
+    def __init__(self, *args: Any, scopes: Iterable[Permission], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        field = self.fields["scopes"]
+        assert isinstance(field, forms.MultipleChoiceField)
+        field.choices = [(scope.value, label_for(scope).text) for scope in scopes]
+
+
+class ExpiryForm(forms.Form):
+    """A credential's new expiry date. An empty date means it never expires."""
+
+    expires_on = forms.DateField(
+        label="Expires on",
+        required=False,
+        widget=forms.DateInput(attrs={"type": "date"}, format="%Y-%m-%d"),
+        help_text="Expires at the end of that day (UTC). Leave empty for no expiry.",
+        error_messages={"invalid": "Enter a date such as 2030-12-31."},
+    )
+
+    def expires_at(self) -> datetime | None:
+        """Return midnight UTC at the end of the chosen day."""
+        day = self.cleaned_data["expires_on"]
+        return datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(days=1) if day else None

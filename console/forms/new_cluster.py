@@ -1,0 +1,167 @@
+"""The form for a new cluster, which may be a copy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from django import forms
+
+from console.forms.names import name_field
+from console.forms.sizes import size_choices
+from console.labels import (
+    STAGE_LABELS,
+)
+from provisioning import policy
+from provisioning.selectors import BackupDetail, PointInTime, downgrades_of
+from provisioning.spec import ClusterRequest, version_order
+from tenants.naming import MAX_NAME_LENGTH
+
+
+@dataclass(frozen=True, slots=True)
+class CopySource:
+    """The data that a new cluster starts with. `hidden` has the form fields that name it."""
+
+    cluster: Any
+    release: str
+    partitions: int
+    hidden: dict[str, Any]
+
+    @classmethod
+    def of(cls, origin: BackupDetail | PointInTime) -> CopySource:
+        """Describe a backup or a point in time."""
+        if isinstance(origin, BackupDetail):
+            row = origin.row
+            return cls(row.cluster, row.release_id, row.partitions, {"from_backup": row.pk})
+        cluster = origin.source.row
+        hidden = {"from_cluster": cluster.pk, "as_of": policy.format_instant(origin.as_of)}
+        return cls(cluster, origin.release, origin.partitions, hidden)
+
+
+class ClusterForm(forms.Form):
+    """A new cluster. Choices come from the catalogue, limited to compatible ones when it is a copy."""
+
+    name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
+    stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
+    plan_type = forms.ChoiceField(
+        label="Size",
+        widget=forms.RadioSelect,
+        help_text="The number of partitions is fixed when a cluster is created.",
+    )
+    release = forms.ChoiceField(label="Engine release", help_text="")
+    region = forms.ChoiceField(required=False)
+    from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
+    from_cluster = forms.UUIDField(required=False, widget=forms.HiddenInput)
+    as_of = forms.CharField(required=False, widget=forms.HiddenInput)
+
+    def __init__(self, *args: Any, catalogue: Any, source: CopySource | None = None, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        compatible = _SourceFilter(source)
+        self._set_choices("region", _region_choices(catalogue.regions))
+        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
+        self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
+        for name, value in compatible.initial.items():
+            options = [option for option, _ in getattr(self.fields[name], "choices", ())]
+            if value in options or not options:
+                self.initial[name] = value
+
+    def to_request(self) -> ClusterRequest:
+        """Build the cluster request from validated data."""
+        data = self.cleaned_data
+        channel, release = data["release"].split("/")
+        # An empty value means any region. A value with an equals sign is a region label.
+        region, label = ("", data["region"]) if "=" in data["region"] else (data["region"], "")
+        return ClusterRequest(
+            data["name"],
+            data["stage"],
+            region,
+            data["plan_type"],
+            channel,
+            release,
+            data["from_backup"],
+            labels=(label,) if label else (),
+        )
+
+    @property
+    def size(self) -> forms.BoundField:
+        """The field for the size, which has the REST API's name."""
+        return self["plan_type"]
+
+    @property
+    def lacks_choice(self) -> bool:
+        """Whether region, size or release has no available option."""
+        names = ("region", "plan_type", "release")
+        return not all(getattr(self.fields[name], "choices", ()) for name in names)
+
+    def _set_choices(self, name: str, choices: list[tuple[str, str]]) -> None:
+        field = self.fields[name]
+        assert isinstance(field, forms.ChoiceField)
+        field.choices = choices
+        field.initial = field.initial or (choices[0][0] if choices else None)
+
+
+class _SourceFilter:
+    """Selects the sizes and releases that are compatible with a copy's data. Without any, all available ones match."""
+
+    def __init__(self, source: CopySource | None) -> None:
+        self._source = source
+        self._downgrades = downgrades_of(source.release) if source else []
+
+    @property
+    def initial(self) -> dict[str, Any]:
+        if self._source is None:
+            return {}
+        original = self._source.cluster
+        return {
+            "name": f"{original.name[: MAX_NAME_LENGTH - 5]} copy",
+            "stage": original.stage,
+            "plan_type": original.size_id,
+            "release": f"{original.channel_id}/{self._source.release}",
+            "region": original.region_id,
+            **self._source.hidden,
+        }
+
+    def size(self, size: Any) -> bool:
+        return self._source is None or size.partitions == self._source.partitions
+
+    def release(self, release: Any) -> bool:
+        if self._source is None or release.version in self._downgrades:
+            return bool(release.is_offered)
+        return release.is_offered and self._source.release in (release.version, *release.upgrades_from)
+
+    def note(self, release: Any) -> str:
+        if self._source is None or release.version == self._source.release:
+            return ""
+        return ", to test the downgrade" if release.version in self._downgrades else ", to test the upgrade"
+
+
+def _region_choices(regions: Sequence[Any]) -> list[tuple[str, str]]:
+    """Return the region choices. With several regions, also offer automatic placement and placement by label."""
+    named = [(row.slug, f"{row.name}{_region_notice(row)}") for row in regions]
+    if len(regions) < 2:
+        return named
+    labels = sorted({label for row in regions for label in row.labels})
+    return [("", "Automatic (most free capacity)"), *((label, f"Any region with {label}") for label in labels), *named]
+
+
+def _region_notice(region: Any) -> str:
+    if region.maintenance_since is not None:
+        return " (in maintenance: creation is queued)"
+    return " (unreachable: creation is queued)" if region.unreachable_since is not None else ""
+
+
+def _release_choices(channels: Iterable[Any], compatible: _SourceFilter) -> Iterable[tuple[str, str]]:
+    """Yield channel and release as one choice: each channel's default first, then newest to oldest."""
+    for position, channel in enumerate(channels):
+        default = channel.default_release_id
+        releases = filter(compatible.release, channel.releases.all())
+        for release in sorted(
+            releases, key=lambda row: (row.version == default, version_order(row.version)), reverse=True
+        ):
+            note = compatible.note(release)
+            if position == 0 and release.version == default:
+                note = f" (default){note}"
+            elif version_order(release.version) < version_order(default):
+                note = f" (older){note}"
+            yield f"{channel.slug}/{release.version}", f"{channel.name}: {release.version}{note}"
