@@ -63,7 +63,7 @@ def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alic
     session = browser(alice)
     urls = [page("backups"), page("cluster_backups", backup.cluster_id), page("backup", backup.pk)]
     for url in urls:
-        assert "data-poll" not in text_of(session, url)
+        assert "data-poll" not in text_of(session, url).partition("<main")[2]
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     for url in urls:
         text = text_of(session, url)

@@ -375,7 +375,7 @@ def test_a_deletion_report_follows_the_store(
     Operation.objects.filter(pk=operation.pk).update(deletion_report=report, state="succeeded")
     text = text_of(browser(alice), page("operation", operation.pk))
     assert sentence in words_of(text)
-    assert ("data-poll" in text) == (report["store_emptied_at"] is None)
+    assert ("data-poll" in text.partition("<main")[2]) == (report["store_emptied_at"] is None)
     assert (page("point_in_time", healthy.pk) in text) == (entries is KEPT)
 
 

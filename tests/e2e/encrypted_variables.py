@@ -45,7 +45,7 @@ def decode_variables(ada, checker, shop, cluster, folder, refresh):
         expect(holder).to_contain_text("is encrypted with")
         use_key(page, spelling)
         expect(holder).to_contain_text(SECRET)
-    expect(page.locator("[data-name=card] .decoded")).to_contain_text(re.compile(f"(?s){SECRET}.*{2**60 + 1}"))
+    expect(page.locator("[data-name=card] .decoded")).to_contain_text(f'"{SECRET}", "number": {2**60 + 1}')
     refresh(page, "#variables")
     assert SECRET in holder.inner_text()
     checker.check()

@@ -1,13 +1,27 @@
 """Leads a browser to the pages that a new user's links do not reach: second factors and a former engine."""
 
 import time
+from contextlib import contextmanager
 
 from allauth.mfa.totp.internal.auth import format_hotp_value, hotp_value
 from playwright.sync_api import expect
 
 from embedded.screenshots import PASSWORD
+from tests.engine_releases import CURRENT_RELEASE
 
 FORMER_RELEASE = "8.5.8"
+TO_FORMER_ENGINE = """
+    WITH added AS (
+        INSERT INTO provisioning_release (version, upgrades_from, is_offered) VALUES (%(former)s, '{}', false))
+    UPDATE provisioning_cluster SET release_id = %(former)s, former_engine_runs = %(is_running)s,
+        former_engine_seen_at = now(), former_engine_places = '{/data}',
+        lease_epoch = lease_epoch + 1, lease_expires_at = now() + interval '1 hour'
+    WHERE id = %(id)s"""
+TO_OWN_ENGINE = """
+    WITH removed AS (DELETE FROM provisioning_release WHERE version = %(former)s)
+    UPDATE provisioning_cluster SET release_id = %(current)s, former_engine_runs = NULL,
+        former_engine_seen_at = NULL, former_engine_places = '{}', lease_expires_at = NULL
+    WHERE id = %(id)s"""
 SECURITY_KEY = {"protocol": "ctap2", "transport": "usb", "hasUserVerification": True, "isUserVerified": True}
 
 
@@ -19,10 +33,21 @@ def check_second_factor_pages(ada, checker, stack):
     check_operators_reminder(ada, checker, stack)
     activate_app(ada, checker)
     add_security_key(ada, checker)
-    checker.checked -= {"/accounts/2fa/"}
-    checker.crawl("/accounts/2fa/", "/accounts/2fa/reauthenticate/", "/accounts/2fa/webauthn/reauthenticate/")
-    pages = ("totp/deactivate", "recovery-codes/generate", "webauthn/keys/*/edit", "webauthn/keys/*/remove")
-    assert {f"/accounts/2fa/{name}/" for name in pages} <= checker.checked
+    for path in (
+        "",
+        "reauthenticate/",
+        "webauthn/reauthenticate/",
+        "totp/deactivate/",
+        "recovery-codes/generate/",
+        "webauthn/",
+    ):
+        ada.open(f"/accounts/2fa/{path}")
+        expect(page).to_have_url(f"{ada.public_url}/accounts/2fa/{path}")
+        checker.check()
+    for name in ("Rename", "Remove"):
+        ada.open("/accounts/2fa/webauthn/")
+        page.get_by_role("link", name=name).click()
+        checker.check()
 
     page.evaluate("sessionStorage.setItem('keys', '[]')")
     ada.open("/accounts/logout/")
@@ -70,28 +95,21 @@ def add_security_key(ada, checker):
 
 
 def check_former_engine_pages(ada, checker, stack, cluster_id):
-    """Show the cluster as one that an earlier Flowplane left. No worker runs meanwhile, so its engine is untouched."""
-    with stack.without("watch", "clock", "worker"), stack.superuser() as database:
+    for is_running, button in ((True, "stop-former"), (True, "new-engine"), (False, "delete-former")):
+        with on_former_engine(stack, cluster_id, is_running):
+            ada.open(f"/clusters/{cluster_id}")
+            checker.check()
+            ada.page.locator(f"a#act-{button}").click()
+            checker.check()
 
-        def update(assignments, *values):
-            database.execute(f"UPDATE provisioning_cluster SET {assignments} WHERE id = %s", [*values, cluster_id])  # noqa: S608
 
-        (release,) = database.execute(
-            "SELECT release_id FROM provisioning_cluster WHERE id = %s", [cluster_id]
-        ).fetchone()
-        database.execute(
-            "INSERT INTO provisioning_release (version, upgrades_from, is_offered) VALUES (%s, '{}', false)",
-            [FORMER_RELEASE],
-        )
+@contextmanager
+def on_former_engine(stack, cluster_id, is_running):
+    """Make the row that of a cluster which an earlier Flowplane left. A lease keeps the workers from its engine."""
+    values = {"id": cluster_id, "former": FORMER_RELEASE, "current": CURRENT_RELEASE, "is_running": is_running}
+    with stack.superuser() as database:
+        database.execute(TO_FORMER_ENGINE, values)
         try:
-            update("release_id = %s, former_engine_seen_at = now(), former_engine_places = '{/data}'", FORMER_RELEASE)
-            for is_running, button in ((True, "stop-former"), (True, "new-engine"), (False, "delete-former")):
-                update("former_engine_runs = %s", is_running)
-                ada.open(f"/clusters/{cluster_id}")
-                checker.check()
-                ada.page.locator(f"a#act-{button}").click()
-                checker.check()
+            yield
         finally:
-            forget = "former_engine_runs = NULL, former_engine_seen_at = NULL, former_engine_places = '{}'"
-            update(f"release_id = %s, {forget}", release)
-            database.execute("DELETE FROM provisioning_release WHERE version = %s", [FORMER_RELEASE])
+            database.execute(TO_OWN_ENGINE, values)

@@ -102,14 +102,17 @@
 
   const decodeNewValues = async () => {
     const keys = readKeys();
-    const fresh = rows().map(variableOf).filter((it) => outcomes.get(idOf(it))?.isFinal !== true);
-    for (const it of fresh) outcomes.set(idOf(it), { ...(await decodeWithKeys(it.value, keys)), isFinal: !endpoint });
+    const fresh = rows().map(variableOf).filter((it) => !outcomes.get(idOf(it))?.isFinal);
+    for (const it of fresh) {
+      const outcome = await decodeWithKeys(it.value, keys);
+      outcomes.set(idOf(it), { ...outcome, isFinal: !endpoint || "text" in outcome });
+    }
     forget.hidden = !keys.length;
     show();
-    const open = fresh.filter((it) => outcomes.get(idOf(it)).text === undefined);
-    if (!endpoint || !open.length) return;
-    for (const [index, text] of (await askEndpoint(open)).entries()) {
-      const id = idOf(open[index]);
+    const remaining = fresh.filter((it) => !outcomes.get(idOf(it)).isFinal);
+    if (!remaining.length) return;
+    for (const [index, text] of (await askEndpoint(remaining)).entries()) {
+      const id = idOf(remaining[index]);
       outcomes.set(id, { ...(text === null ? outcomes.get(id) : { text }), isFinal: true });
     }
     say("");
