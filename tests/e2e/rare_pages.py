@@ -53,6 +53,7 @@ def check_second_factor_pages(ada, checker, stack):
     ada.open("/accounts/logout/")
     page.locator("main").get_by_role("button", name="Sign out").click()
     page.get_by_label("Email").fill(ada.email)
+    page.wait_for_load_state()
     assert page.evaluate("sessionStorage.length") == 0, "keys that decode variables end with the session"
     page.get_by_label("Password").fill(PASSWORD)
     page.get_by_role("button", name="Sign in", exact=True).click()
