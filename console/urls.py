@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.billing import urls as billing
+from console.notifications import views as notifications
 from console.views import (
     account,
     archives,
@@ -37,11 +38,14 @@ urlpatterns = [
     path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
     path("find", finder.find, name="find"),
+    path("notifications", notifications.notification_list, name="notifications"),
+    path("notifications/read", notifications.notifications_read, name="notifications_read"),
     path("clusters", clusters.cluster_list, name="clusters"),
     path("clusters/new", clusters.cluster_new, name="cluster_new"),
     path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),
     path(_CLUSTER, clusters.cluster_page, name="cluster"),
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
+    path(f"{_CLUSTER}/nodes", clusters.cluster_nodes, name="cluster_nodes"),
     path(f"{_CLUSTER}/settings", clusters.cluster_settings, name="cluster_settings"),
     path(f"{_CLUSTER}/sleep-calendar", sleep.calendar, name="cluster_sleep_calendar"),
     path(f"{_CLUSTER}/sleep-calendar/remove", sleep.calendar_remove, name="cluster_sleep_calendar_remove"),

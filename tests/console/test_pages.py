@@ -17,7 +17,14 @@ from tests.console.pages import Browser, page
 from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
 from tests.provisioning.rows import make_backup
 
-CLUSTER_PAGES = ("cluster", "cluster_live", "cluster_connect", "cluster_connect_live", "cluster_backups")
+CLUSTER_PAGES = (
+    "cluster",
+    "cluster_live",
+    "cluster_nodes",
+    "cluster_connect",
+    "cluster_connect_live",
+    "cluster_backups",
+)
 CLUSTER_WRITE_PAGES = (
     "cluster_settings",
     "cluster_sleep_calendar",
@@ -28,7 +35,7 @@ CLUSTER_WRITE_PAGES = (
     "cluster_upgrade",
     "cluster_downgrade",
 )
-ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization")
+ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization", "notifications")
 
 
 @pytest.mark.parametrize("role", list(Role))

@@ -5,6 +5,7 @@ from html import unescape
 
 import pytest
 
+from console.csp import POLICY
 from embedded.http_client import wait_for
 from embedded.scratch import free_port
 from provisioning import services
@@ -194,3 +195,41 @@ def test_the_finder_opens_an_instance_below_the_private_prefix(user, view, order
     assert f'action="{view}/find"' in text_of(user, page("cluster", orders.row.pk))
     response = user.get(f"{view}/find", {"q": key, "cluster": orders.row.pk, "open": "first"})
     assert response["Location"] == f"{view}/instances/{key}"
+
+
+def test_only_an_instances_page_may_call_the_readers_decoder(user, view, view_engine, process):
+    instance = f"instances/{view_engine.start(process)}"
+
+    def policy_of(path):
+        return user.get(f"{view}/{path}")["Content-Security-Policy"]
+
+    assert policy_of(f"{instance}?endpoint=https://codec.example") == POLICY
+    user.post(f"{view}/decoder", {"endpoint": "https://codec.example:8443/decode;v=1"})
+    assert policy_of(instance) == f"{POLICY}; connect-src 'self' https://codec.example:8443"
+    assert {policy_of(path) for path in ("instances", "decoder", f"repairs/new/cancel?process={process}")} == {POLICY}
+
+
+def test_each_list_says_when_it_has_changed_and_only_then(user, view, view_engine, process):
+    view_engine.start(process)
+    paths = (*LISTS[1:], f"processes/{process}")
+    shown = {path: re.search(r'"Shown-List": "(\w+)"', text_of(user, f"{view}/{path}"))[1] for path in paths}
+
+    def has_changed(path):
+        answer = user.get(f"{view}/{path}", headers={"HX-Request": "true", "Shown-List": shown[path]}).text
+        assert answer.strip().startswith("<span"), answer
+        return "data-poll" not in answer
+
+    # Stalls that earlier tests have caused may still be coming in.
+    assert [path for path in paths if path != "attention" and has_changed(path)] == []
+    view_engine.start(process)
+    view_engine.fail_job(process)
+    view_engine.command("messages/publication", {"name": "other", "correlationKey": "o-9", "timeToLive": 60_000})
+    user.post(f"{view}/repairs/new/cancel?instance={view_engine.start(process)}")
+    assert [path for path in paths if not has_changed(path)] == []
+
+
+@pytest.mark.usefixtures("view")
+def test_the_engine_names_the_leader_and_its_token_stays_in_the_web_process(user, orders):
+    Cluster.objects.update(endpoint_rest=f"https://{orders.row.endpoint_grpc}")
+    text = text_of(user, page("cluster_nodes", orders.row.pk))
+    assert ("Leads </span>1<" in text, ">Running<" in text, "eyJ" in text) == (True, True, False)

@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 
 from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
+from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -42,10 +43,12 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         ada.open(f"/clusters/{cluster_id}")
         ada.wait_for_phase("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
+        expect(ada.page.locator("#nodes .leads")).to_have_text("Leads 1")
         checker.check()
         assert_first_load_is_light(ada)
         assert_refresh_disturbs_nothing(ada)
         assert_finder_works_by_keyboard(ada, checker)
+        assert_bell_is_read_by_keyboard(ada, checker)
         assert_theme_is_remembered(ada)
         env_file = ada.create_credential("order workers")
         checker.check()
@@ -54,11 +57,13 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
         check_other_pages(ada, checker, cluster_id)
         check_point_in_time(ada, checker, cluster_id)
+        check_former_engine_pages(ada, checker, stack, cluster_id)
         check_operation_in_progress(ada, checker, cluster_id)
         assert ada.errors == []
         assert_error_clears_on_typing(ada, checker)
         ada.open("/no/such/page")
         checker.check()
+        check_second_factor_pages(ada, checker, stack)
         assert checker.findings == []
         ada.page.evaluate("document.body.style.color = 'gray'")
         checker.check()
@@ -119,6 +124,20 @@ def assert_finder_works_by_keyboard(newcomer: BrowserUser, checker: PageChecker)
     page.keyboard.press("ArrowDown")
     page.keyboard.press("Enter")
     page.wait_for_url(overview)
+
+
+def assert_bell_is_read_by_keyboard(newcomer: BrowserUser, checker: PageChecker) -> None:
+    page, count = newcomer.page, newcomer.page.locator("#unread")
+    expect(count).to_have_text("1 unread")
+    page.locator("#bell").press("Enter")
+    expect(page.locator(".notifications .unread")).to_contain_text("orders: “Create” is complete")
+    checker.check()
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    expect(count).to_be_empty()
+    expect(page.locator(".notifications li:not(.unread)")).to_have_count(1)
+    expect(page.get_by_role("button", name="Mark all as read")).to_be_focused()
+    page.keyboard.press("Escape")
 
 
 def assert_theme_is_remembered(newcomer: BrowserUser) -> None:

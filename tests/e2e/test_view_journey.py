@@ -8,6 +8,7 @@ from playwright.sync_api import expect
 from embedded.http_client import wait_for
 from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
 from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
+from tests.e2e.encrypted_variables import decode_variables
 from tests.e2e.page_checks import PageChecker
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -20,7 +21,7 @@ PLACES = "[...document.querySelectorAll('.band, #live-history')].map((part) => p
 
 
 @pytest.mark.timeout(900)
-def test_from_the_overview_to_a_repaired_instance(stack):
+def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
     with browser() as context:
         ada = BrowserUser(context.pages[0], stack.public_url)
         page, checker = ada.page, PageChecker(ada)
@@ -42,6 +43,7 @@ def test_from_the_overview_to_a_repaired_instance(stack):
         key = find_instance_in_picture(page, checker)
         retry_and_migrate(page, checker, shop)
         set_missing_variable(ada, checker, shop, cluster)
+        decode_variables(ada, checker, shop, cluster, tmp_path, refresh)
         page.keyboard.press("Control+k")
         page.keyboard.type(key)
         page.keyboard.press("Enter")
@@ -50,6 +52,7 @@ def test_from_the_overview_to_a_repaired_instance(stack):
             ada.open(f"{cluster}/view/{path}")
             expect(page.locator("tbody tr").first).to_be_visible()
             checker.check()
+        assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
         assert ada.errors == []
         ada.open(f"{cluster}/view/instances/1")
         checker.check()
@@ -131,6 +134,21 @@ def set_missing_variable(ada, checker, shop, cluster):
     page.get_by_role("button", name="Set and retry").click()
     expect(page.locator("#instance-repair")).to_have_text("The retry has succeeded.")
     expect(page.locator("#variables")).to_contain_text(re.compile(r'postcode\s+"20457"'))
+
+
+def assert_list_reports_changes_without_moving(ada, checker, shop, cluster):
+    page, notice = ada.page, ada.page.get_by_text("This list has changed")
+    ada.open(f"{cluster}/view/instances")
+    first = page.locator("tbody a").first
+    key, place = first.inner_text(), first.bounding_box()
+    first.select_text()
+    expect(notice).to_be_hidden()
+    added = shop.start("labels", postcode="20095")
+    expect(notice).to_be_visible()
+    assert (page.evaluate("getSelection().toString()"), first.bounding_box()) == (key, place)
+    checker.check()
+    page.get_by_role("link", name="Refresh").click()
+    expect(first).to_have_text(added)
 
 
 def refresh(page, part):
