@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from billing.models import Coupon
+from billing.models import Budget, Coupon
 from provisioning import services
 from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
@@ -20,6 +20,7 @@ from tenants.models import AuditEvent
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
+from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person
@@ -34,6 +35,7 @@ pytestmark = pytest.mark.django_db
 WITHOUT_EVENT = {
     "/oauth/token": "changes nothing: tokens are not stored",
     "/organizations/switch": "changes nothing but the session",
+    "/stripe/events": "only brings a comparison with Stripe forward",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
@@ -46,6 +48,8 @@ WITHOUT_EVENT = {
 THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
+# These need Stripe: see tests/billing/payments/test_console.py.
+PAYING = ("/payment/card", "/payment/pay")
 
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
@@ -79,6 +83,9 @@ FORMS: dict[str, dict[str, Any]] = {
         "plan_type": "small",
         "release": f"stable/{CURRENT_RELEASE}",
     },
+    "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
+    "/budget/question": {"dismiss": ""},
+    "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
@@ -89,7 +96,7 @@ FORMS: dict[str, dict[str, Any]] = {
 
 def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
-    exempt = (*WITHOUT_EVENT, *ACCEPTING)
+    exempt = (*WITHOUT_EVENT, *ACCEPTING, *PAYING)
     routes = [route for route in all_routes(prefix) if route.pattern not in exempt]
     return [
         (method, route)
@@ -118,6 +125,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     elif action in ("resume", "cancel"):
         operation = services.suspend_cluster(actor=actor, cluster_id=cluster_id)
         ids |= {"operation_id": str(operation.pk)}
+    elif action == "disarm":
+        Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action == "upgrade":
@@ -188,6 +197,7 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             confirmation |= webhook_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
