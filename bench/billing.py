@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 
 from bench.billing_run import RunResult, compare_runs
-from bench.billing_storage import measure_cluster_year_bytes
 from bench.formatting import describe_machine
+from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
 
 INVOICES = 10_000
@@ -21,7 +22,7 @@ def main() -> int:
     """Measure, and print a table whose last line counts the goals that are met."""
     count = int(sys.argv[1]) if len(sys.argv) > 1 else INVOICES
     print(describe_machine(), end="\n\n", flush=True)
-    rows = [*_judge_runs(count, *_measure_runs(count)), _judge_storage(measure_cluster_year_bytes())]
+    rows = _measure(count)
     print("| what | measured | goal | | method |\n|---|---|---|---|---|")
     for what, measured, goal, is_met, method in rows:
         print(f"| {what} | {measured} | {goal} | {'met' if is_met else 'missed'} | {method} |")
@@ -29,14 +30,24 @@ def main() -> int:
     return 0
 
 
-def _measure_runs(count: int) -> tuple[RunResult, RunResult]:
+def _measure(count: int) -> list[Row]:
     bench = Testbench()
     try:
         bench.start(durable=True)
         bench.migrate()
-        return compare_runs(bench.home, bench.environment("system"), organizations=count)
+        environment = bench.environment("system")
+        # Storage comes first, because it folds the usage of every cluster in the database.
+        storage = _judge_storage(_measure_storage(environment))
+        return [*_judge_runs(count, *compare_runs(bench.home, environment, organizations=count)), storage]
     finally:
         bench.stop()
+
+
+def _measure_storage(environment: dict[str, str]) -> int:
+    # It needs Django, whose settings come from the bench's environment.
+    code = "from bench.billing_storage import measure_cluster_year_bytes as measure; print(measure())"
+    argv = [sys.executable, "manage.py", "shell", "--no-imports", "--command", code]
+    return int(subprocess.check_output(argv, cwd=CHECKOUT, env=environment))
 
 
 def _judge_runs(count: int, alone: RunResult, killed: RunResult) -> list[Row]:
@@ -60,7 +71,7 @@ def _judge_runs(count: int, alone: RunResult, killed: RunResult) -> list[Row]:
     ]
 
 
-def _judge_storage(size: float) -> Row:
+def _judge_storage(size: int) -> Row:
     goal, method = f"at most {MAX_CLUSTER_YEAR_BYTES / 1000:.0f} kB", "tables and indexes, once its periods are final"
     return "a cluster-year of usage", f"{size / 1000:.1f} kB", goal, size <= MAX_CLUSTER_YEAR_BYTES, method
 

@@ -47,8 +47,8 @@ INSERT INTO billing_usagespan (organization_id, resource_id, meter, size, level,
 SELECT organization, cluster, 'running_time', 'small', 1, month, resized_at FROM seed
 UNION ALL SELECT organization, cluster, 'running_time', 'medium', 1, resized_at, NULL FROM seed WHERE resized_at > month
 UNION ALL SELECT organization, cluster, 'storage', '', 10240 * c, month, NULL FROM seed
-UNION ALL SELECT organization, cluster, 'backup_storage', '', 100 * week + n % 900 + 1, month + week * interval '7 days',
-    month + (week + 1) * interval '7 days' FROM seed, generate_series(0, 4) AS week;
+UNION ALL SELECT organization, cluster, 'backup_storage', '', 100 * week + n % 900 + 1,
+    month + week * interval '7 days', month + (week + 1) * interval '7 days' FROM seed, generate_series(0, 4) AS week;
 INSERT INTO billing_instancecount (organization_id, resource_id, hour, instances)
 SELECT organization, cluster, hour, 1 + (n * 31 + extract(day FROM hour)::int * 97) % 3000
 FROM seed, generate_series(month, month + interval '1 month -1 hour',
@@ -62,7 +62,7 @@ DELETE FROM tenants_auditevent WHERE action = 'invoice.finalized';
 
 
 def fill(database: psycopg.Connection[Any], organizations: int) -> None:
-    """Add the organizations, and tidy up as autovacuum would have. Needs a superuser's connection in autocommit mode."""
+    """Add the organizations, and vacuum as a month would have. Needs a superuser's connection in autocommit mode."""
     with database.transaction():
         database.execute(_FILL.format(organizations=organizations))
     database.execute("VACUUM ANALYZE")

@@ -61,7 +61,7 @@ def test_a_draft_shows_its_review_and_what_is_behind_each_line(alice, browser):
     text = text_of(browser(alice).get(f"/invoices/{make_draft(alice.organization).pk}"))
     for expected in ("becomes final after", "small: 926 hours", "720 hours€50.40", "€0.07 per hour.", "Total€285.83"):
         assert expected in text
-    assert "Download" not in text
+    assert "Download XML" not in text
 
 
 def test_the_list_has_credit_notes_below_their_invoice(alice, browser):

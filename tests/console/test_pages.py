@@ -12,6 +12,7 @@ from console.urls import urlpatterns
 from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
+from tests.billing.invoice_rows import make_invoice
 from tests.conftest import WebClient
 from tests.console.pages import Browser, page
 from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
@@ -96,6 +97,7 @@ def test_another_organizations_objects_return_404(
         "membership_id": alice.membership.pk,
         "secret_id": uuid4(),
         "invitation_id": uuid4(),
+        "invoice_id": make_invoice(alice.organization).pk,
         "token": "not-a-token",
         "process_id": "order-fulfilment",
         "key": 1,
