@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Sequence
 from dataclasses import asdict
 from datetime import datetime
 from uuid import UUID, uuid5
+
+from django.db import connection
 
 from billing.enums import ChargeKind, InvoiceKind
 from billing.models import Invoice, InvoiceLine
@@ -14,6 +17,12 @@ from billing.pricing.tax import choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller
 from billing.selectors.lines import build_lines
 from billing.selectors.statements import MonthlyStatement, compute_statements
+
+_COLUMNS = [field.attname for field in InvoiceLine._meta.fields if not field.primary_key]
+_INSERT_LINES = (
+    f"INSERT INTO billing_invoiceline ({', '.join(_COLUMNS)})"  # noqa: S608 - the model's own columns
+    f" SELECT {', '.join(_COLUMNS)} FROM json_populate_recordset(NULL::billing_invoiceline, %s::json)"
+)
 
 
 def write_drafts(
@@ -40,7 +49,7 @@ def write_drafts(
     ]
     set_parties_and_tax(drafts)
     Invoice.objects.bulk_create(drafts)
-    InvoiceLine.objects.bulk_create(build_lines(drafts, statements))
+    _insert_lines(build_lines(drafts, statements))
     return drafts
 
 
@@ -52,6 +61,13 @@ def set_parties_and_tax(drafts: Sequence[Invoice]) -> None:
         rule = choose_tax_rule(seller, buyer)
         draft.seller, draft.buyer = asdict(seller), asdict(buyer)
         draft.tax_category, draft.tax_percent, draft.tax = rule.category, rule.percent, rule.apply(draft.net)
+
+
+def _insert_lines(lines: Sequence[InvoiceLine]) -> None:
+    # `bulk_create` would prepare each of a month's million values in Python, and row-level security forbids COPY.
+    rows = [{column: getattr(line, column) for column in _COLUMNS} for line in lines]
+    with connection.cursor() as cursor:
+        cursor.execute(_INSERT_LINES, [json.dumps(rows, default=str)])
 
 
 def _needs_invoice(statement: MonthlyStatement) -> bool:
