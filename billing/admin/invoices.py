@@ -39,7 +39,7 @@ class CreditNoteForm(forms.Form):
     reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The credit note shows this text.")
 
 
-class StateFilter(admin.SimpleListFilter):
+class DraftFilter(admin.SimpleListFilter):
     """Separates drafts from final invoices."""
 
     title = parameter_name = "state"
@@ -83,7 +83,7 @@ class InvoiceAdmin(OperatorAdmin):
     """Invoices, drafts and credit notes. Only their actions change them."""
 
     list_display = ("__str__", "organization", "kind", "period", "issued_on", "amount")
-    list_filter = (StateFilter, "kind", "currency")
+    list_filter = (DraftFilter, "kind", "currency")
     list_select_related = ("organization",)
     search_fields = ("number", "organization__name")
     ordering = ("-month", "-number", "id")

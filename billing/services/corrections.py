@@ -74,7 +74,7 @@ def add_adjustment(*, actor: Actor, organization_id: UUID, amount: int, reason: 
     if draft := Invoice.objects.for_organization(organization_id).filter(number="", month=period.month).first():
         _redraft(draft, now)
     changes = {"amount": (None, format_money(amount, currency)), "reason": (None, adjustment.reason)}
-    audit.record(actor, action="operator.adjustment.created", target=adjustment, changes=changes)
+    audit.record(actor, action="operator.adjustment.added", target=adjustment, changes=changes)
     return adjustment
 
 

@@ -92,7 +92,7 @@ def test_an_operator_reviews_adjusts_finalizes_and_credits(site, operator, acorn
     events = AuditEvent.objects.filter(organization=acorn, actor_label=operator.email).order_by("at")
     assert [event.action for event in events] == [
         "operator.invoice.review_extended",
-        "operator.adjustment.created",
+        "operator.adjustment.added",
         "operator.invoice.redrafted",
         "invoice.finalized",
         "operator.invoice.credited",
