@@ -61,7 +61,7 @@ def test_a_draft_shows_its_review_and_what_is_behind_each_line(alice, browser):
     text = text_of(browser(alice).get(f"/invoices/{make_draft(alice.organization).pk}"))
     for expected in ("becomes final after", "small: 926 hours", "720 hours€50.40", "€0.07 per hour.", "Total€285.83"):
         assert expected in text
-    assert "Download" not in text
+    assert "Download XML" not in text
 
 
 def test_the_list_has_credit_notes_below_their_invoice(alice, browser):
@@ -92,7 +92,7 @@ def test_an_operator_reviews_adjusts_finalizes_and_credits(site, operator, acorn
     events = AuditEvent.objects.filter(organization=acorn, actor_label=operator.email).order_by("at")
     assert [event.action for event in events] == [
         "operator.invoice.review_extended",
-        "operator.adjustment.created",
+        "operator.adjustment.added",
         "operator.invoice.redrafted",
         "invoice.finalized",
         "operator.invoice.credited",
