@@ -8,19 +8,25 @@ from uuid import UUID
 from django.db import connection
 
 from billing.errors import LimitReached
-from billing.plans import FREE, LIMITS, PlanTerms
+from billing.plans import FREE, PlanTerms
 
-_SELECT_PLAN = f"""
-SELECT plan.slug, plan.name, {", ".join(f"coalesce(own.{limit}, plan.{limit})" for limit in LIMITS)}
-FROM billing_plan AS plan LEFT JOIN billing_limitexception AS own ON own.organization_id = %(organization)s
-WHERE plan.slug = coalesce((SELECT plan_id FROM billing_subscription WHERE organization_id = %(organization)s), %(free)s)
+# The columns are in the order of `PlanTerms`.
+_SELECT_PLAN = """
+SELECT plan.slug, plan.name,
+    coalesce(own.max_clusters, plan.max_clusters),
+    coalesce(own.max_members, plan.max_members),
+    coalesce(own.max_credentials_per_cluster, plan.max_credentials_per_cluster),
+    coalesce(own.max_memory_mib, plan.max_memory_mib),
+    coalesce(own.max_disk_mib, plan.max_disk_mib)
+FROM billing_plan AS plan LEFT JOIN billing_limitexception AS own ON own.organization_id = %(id)s
+WHERE plan.slug = coalesce((SELECT plan_id FROM billing_subscription WHERE organization_id = %(id)s), %(free)s)
 """
 
 
 def plan_of(organization_id: UUID) -> PlanTerms:
     """Return the organization's plan, with its exceptions applied. Without a subscription it is free. One query."""
     with connection.cursor() as cursor:
-        cursor.execute(_SELECT_PLAN, {"organization": organization_id, "free": FREE.slug})
+        cursor.execute(_SELECT_PLAN, {"id": organization_id, "free": FREE.slug})
         return PlanTerms(*cursor.fetchone())
 
 

@@ -34,6 +34,18 @@ class NewCouponForm(ChangeForm):
             raise forms.ValidationError("Use at least 8 letters and digits, so that nobody guesses the code.")
         return code
 
+    def clean_percent_off(self) -> int:
+        """Read an empty field as zero."""
+        return self.cleaned_data["percent_off"] or 0
+
+    def clean(self) -> None:
+        """Require exactly one benefit. Django skips the table's constraint when an optional field is empty."""
+        super().clean()
+        if self.changes("percent_off", "amount_off") and (
+            bool(self.value_of("percent_off")) == bool(self.value_of("amount_off"))
+        ):
+            self.refuse("amount_off", "Give either a percentage or an amount.")
+
 
 class RedemptionInline(ReadOnlyInline):
     """Who has redeemed a coupon."""

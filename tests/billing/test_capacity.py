@@ -28,7 +28,7 @@ def limit(**limits):
 def test_all_nodes_count_and_the_error_says_what_is_missing(alice):
     limit(max_memory_mib=2560)
     create(alice, size="resilient")
-    with pytest.raises(LimitReached, match="2,560 MiB of memory. You use 1,920 MiB, and this needs 1,024") as caught:
+    with pytest.raises(LimitReached, match=r"2,560 MiB of memory\. You use 1,920 MiB, and this needs 1,024") as caught:
         create(alice, "more", size="small-plus")
     assert caught.value.details == {"limit": 2560, "used": 1920, "resource": "memory_mib"}
     assert create(alice, "more").size_id == "small"

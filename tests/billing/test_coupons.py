@@ -25,7 +25,7 @@ def make_coupon(code="WELCOME20", **fields):
 
 
 def test_an_operator_creates_a_coupon_and_changes_only_its_limits(site):
-    good = {"code": "ten-euros", "amount_off": "10,50", "currency": "eur", "months": 3}
+    good = {"code": "ten-euros", "percent_off": "", "amount_off": "10,50", "currency": "eur", "months": 3}
     for bad in ({"code": "short"}, {"currency": ""}, {"amount_off": ""}, {"percent_off": 5}, {"months": 0}):
         assert add(site, Coupon, **good | bad), bad
     assert not add(site, Coupon, **good)

@@ -38,7 +38,7 @@ class Command(BaseCommand):
     """Run once after `migrate`."""
 
     help = (
-        "Fill the catalogue (plans, prices, region, sizes, releases, channels) and create the first token-signing key."
+        "Fill the catalogue (plans, prices, region, sizes, releases, channels) and create the first signing key."
     )
 
     def add_arguments(self, parser: CommandParser) -> None:
