@@ -271,7 +271,10 @@ class MailKind(models.TextChoices):
     SECURITY_NOTICE = "security_notice"
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
+    BUDGET_THRESHOLD = "budget_threshold"
     INVOICE_ISSUED = "invoice_issued"
+    INVOICE_OVERDUE = "invoice_overdue"
+    CHARGE_FAILED = "charge_failed"
 
 
 class OutgoingMail(models.Model):
