@@ -37,9 +37,7 @@ logger = logging.getLogger(__name__)
 class Command(BaseCommand):
     """Run once after `migrate`."""
 
-    help = (
-        "Fill the catalogue (plans, prices, region, sizes, releases, channels) and create the first signing key."
-    )
+    help = "Fill the catalogue (plans, prices, region, sizes, releases, channels) and create the first signing key."
 
     def add_arguments(self, parser: CommandParser) -> None:
         """Allow a Kubernetes region as the first region. Inside a pod, a local engine would be lost with the pod."""
