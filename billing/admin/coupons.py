@@ -68,7 +68,7 @@ class CouponAdmin(OperatorAdmin):
         return super().get_form(request, obj, change, form=ChangeForm if obj else NewCouponForm, **options)
 
     def get_fields(self, request: HttpRequest, obj: Coupon | None = None) -> tuple[str, ...]:
-        """Keep the limits editable, so that an operator can withdraw a coupon."""
+        """Keep the limits editable, so that an operator can end an offer."""
         fixed = self.get_readonly_fields(request, obj) or ("code", "percent_off", "amount_off", "currency", "months")
         return (*fixed, "max_redemptions", "expires_at")
 
