@@ -81,7 +81,9 @@ class LimitExceptionAdmin(OperatorAdmin):
     list_select_related = ("organization",)
     search_fields = ("organization__name",)
     autocomplete_fields = ("organization",)
-    fieldsets = ((None, {"fields": list_display, "description": "An empty field leaves the plan’s limit in force."}),)
+    fieldsets = (
+        (None, {"fields": ("organization", *LIMITS), "description": "An empty field keeps the plan’s limit."}),
+    )
     form = LimitExceptionForm
     may_add = may_change = may_delete = True
 

@@ -30,9 +30,11 @@ def prices(request: HttpRequest, actor: Actor) -> HttpResponse:
     if request.method == "POST":
         actor.require(Permission.BILLING_WRITE)
     form = CouponForm(request.POST or None)
-    if form.is_valid() and call_service(form, partial(redeem_coupon, actor=actor, code=form.cleaned_data["code"])):
-        messages.success(request, "The coupon applies from now on.")
-        return redirect("console:billing_prices")
+    if form.is_valid():
+        redeem = partial(redeem_coupon, actor=actor, code=form.cleaned_data["code"])
+        if call_service(form, redeem):
+            messages.success(request, "The coupon applies from now on.")
+            return redirect("console:billing_prices")
     current = current_prices(actor)
     context = {"current": current, "form": form, "may_redeem": Permission.BILLING_WRITE in actor.permissions}
     return render(request, "console/billing/prices.html", context, status=status_of(form))

@@ -85,8 +85,8 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         elif operation := call_service(form, create):
             return redirect("console:cluster", operation.cluster_id)
     context = {"form": form, "backup": backup, "point": point, "preview": preview, "quota": cluster_quota(actor)}
-    context["size_offers"] = offer_sizes(actor, form)
-    return render(request, "console/cluster_new.html", context, status=status_of(form))
+    offers = {"size_offers": offer_sizes(actor, form)}
+    return render(request, "console/cluster_new.html", context | offers, status=status_of(form))
 
 
 @require_POST
