@@ -29,7 +29,7 @@ _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 _account_forms = asyncio.Semaphore(2)
 # Company sign-in waits for the provider. It has its own queue, so that passwords work while the provider is slow.
 _company_sign_ins = asyncio.Semaphore(2)
-# Each PDF takes a child process with more than 100 MB. Further requests wait here, where they hold no thread.
+# Each PDF takes a child process with about 100 MB. Further requests wait here, where they hold no thread.
 _pdfs = asyncio.Semaphore(1)
 # A view that hangs holds its thread for many seconds. So these requests have their own threads, of which one cluster
 # gets two. A view answers one question at a time anyway.

@@ -59,15 +59,16 @@ def convert_html(html: str, xml: str, created_at: datetime) -> bytes:
 def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
     seller, buyer = Party(**invoice.seller), Party(**invoice.buyer)
     category = TaxCategory(invoice.tax_category)
+    lines = list(invoice.lines.all())
     amounts = {"net": invoice.net, "tax": invoice.tax, "total": invoice.total}
     return {
         "invoice": invoice,
         "title": f"{invoice.get_kind_display()} {invoice.number}" if invoice.is_final else "Draft invoice",
         "created_at": created_at.isoformat(timespec="seconds"),
         "seller": seller,
-        "buyer": buyer,
         "parties": [("From", seller.name, _list_details(seller)), ("To", buyer.name, _list_details(buyer))],
-        "lines": [_describe_line(line, invoice) for line in invoice.lines.all()],
+        "lines": [_describe_line(line, invoice) for line in lines],
+        "price_books": sorted({line.price_book for line in lines} - {""}),
         "tax_rule": TaxRule(category, invoice.tax_percent) if category is TaxCategory.STANDARD else None,
         "tax_note": TAX_NOTES[category],
         "iban": iban.format(seller.iban),
@@ -77,7 +78,8 @@ def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
 
 def _list_details(party: Party) -> list[str]:
     place, country = f"{party.postcode} {party.city}".strip(), list_countries().get(party.country, party.country)
-    return list(filter(None, (party.street, place, country, party.vat_id and f"VAT ID {party.vat_id}", party.email)))
+    vat_id, reference = party.vat_id and f"VAT ID {party.vat_id}", party.reference and f"Reference {party.reference}"
+    return list(filter(None, (party.street, place, country, vat_id, party.email, reference)))
 
 
 def _describe_line(line: InvoiceLine, invoice: Invoice) -> dict[str, Any]:

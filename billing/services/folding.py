@@ -83,7 +83,7 @@ def _fold_batch(period: Period, resource_ids: Sequence[UUID]) -> None:
 
 def _split_by_terms(organization_ids: Collection[UUID], period: Period) -> Iterator[UsageWindow]:
     """Yield the windows that statements measure, so that a day with a change of plan keeps both its parts."""
-    all_terms = load_terms(load_currencies(organization_ids), period)
+    all_terms = load_terms(load_currencies(organization_ids, period), period)
     for organization_id in organization_ids:
         changes = {moment for terms in all_terms[organization_id] for moment in (terms.since, terms.until)}
         for since, until in pairwise(sorted({period.since, *changes, period.until})):

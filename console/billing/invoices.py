@@ -8,6 +8,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 from django.views.decorators.http import require_GET
 
+from billing.documents.einvoice import explain_missing_xml
 from billing.selectors.invoices import get_invoice
 from billing.selectors.payments import load_payment_states
 from console.views.common import organization_page
@@ -21,6 +22,7 @@ def invoice_page(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpRe
     invoice = get_invoice(actor, invoice_id)
     context = {
         "invoice": invoice,
+        "has_xml": not explain_missing_xml(invoice),
         "payment": load_payment_states([invoice])[invoice.pk],
         "credit_notes": list(invoice.credit_notes.order_by("number")),
     }

@@ -1,4 +1,4 @@
-"""Mustang, the reference validator of Factur-X. It checks PDF/A with veraPDF, and the XML by the rules of EN 16931."""
+"""Mustang, a validator of Factur-X. It checks PDF/A with veraPDF, and the XML by the rules of EN 16931."""
 
 import hashlib
 import subprocess
@@ -31,10 +31,15 @@ def provide_jar():
     return jar
 
 
-def validate(folder):
-    """Validate all files in the folder with one start of Java."""
+def validate(files, folder):
+    """Return each file's verdict, such as `PDF:valid XML:valid`, and the log. Java starts once for all of them."""
+    for name, content in files.items():
+        (folder / name).write_bytes(content)
     java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-jar", provide_jar()]
-    action = ["--action", "validateExpectValid", "--directory", folder, "--no-notices", "--disable-file-logging"]
-    return subprocess.run(
-        [*java, *action], cwd=folder.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    action = ["--action", "validateExpectValid", "--directory", folder, "--disable-file-logging"]
+    log = subprocess.run(
+        [*java, *action], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
     ).stdout
+    # The exit status and the summary say "valid" even if only the XML is.
+    found = re.findall(r"Parsed (PDF:\w+ XML:\w+).*?Testing file .*?/([\w.-]+)\)", log, re.DOTALL)
+    return {name: verdict for verdict, name in found}, log

@@ -1,14 +1,16 @@
 """Invoices as PDF and XML."""
 
+import socket
 from datetime import timedelta
 from io import BytesIO
 
 import pytest
-from pypdf import PdfReader
+from pypdf import PdfReader, PdfWriter
 
 from billing.documents.einvoice import write_xml
 from billing.documents.pdf import write_pdf
-from billing.models import BillingAccount, Seller
+from billing.models import BillingAccount, Resource, Seller
+from billing.pricing.money import format_money
 from billing.services.corrections import add_adjustment, issue_credit_note
 from tenants.actor import SYSTEM
 from tests.billing import mustang
@@ -53,6 +55,21 @@ def read_text(pdf):
     return " ".join(" ".join(page.extract_text() for page in PdfReader(BytesIO(pdf)).pages).split())
 
 
+def read_attachment(pdf):
+    return PdfReader(BytesIO(pdf)).attachments["factur-x.xml"][0]
+
+
+def find_texts(xml, name):
+    return [element.text for element in ElementTree.fromstring(xml).iterfind(f".//{{*}}{name}")]
+
+
+def remove_colour_profile(pdf):
+    writer, damaged = PdfWriter(clone_from=BytesIO(pdf)), BytesIO()
+    del writer.root_object["/OutputIntents"]
+    writer.write(damaged)
+    return damaged.getvalue()
+
+
 def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp_path):
     internal = bill(country="NL")
     Seller.objects.create(**GERMAN_SELLER)
@@ -74,11 +91,92 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     xmls["seller-outside-the-eu"] = bill(country="SG", vat_id="M80000000B")
     files = {f"{name}.pdf": write_pdf(invoice).content for name, invoice in pdfs.items()}
     files |= {f"{name}.xml": write_xml(invoice).content for name, invoice in xmls.items()}
-    files["kwd.pdf"] = write_pdf(bill("KWD", country="KW")).content
-    from pathlib import Path
+    damaged = {
+        "without-colour-profile.pdf": remove_colour_profile(files["credit-note.pdf"]),
+        "wrong-sum.xml": files["internal.xml"].replace(b"<ram:GrandTotalAmount>", b"<ram:GrandTotalAmount>1"),
+    }
 
-    folder = Path("/tmp/docs-mustang/out")
-    folder.mkdir(exist_ok=True)
-    for name, content in files.items():
-        (folder / name).write_bytes(content)
-    Path("/tmp/docs-mustang/report").write_text(mustang.validate(folder))
+    verdicts, log = mustang.validate(files | damaged, tmp_path)
+
+    assert verdicts == {
+        **{f"{name}.pdf": "PDF:valid XML:valid" for name in pdfs},
+        **{f"{name}.xml": "PDF:absent XML:valid" for name in xmls},
+        "without-colour-profile.pdf": "PDF:invalid XML:valid",
+        "wrong-sum.xml": "PDF:absent XML:invalid",
+    }, log
+    assert [find_texts(files[f"{name}.xml"], "CategoryCode")[-1] for name in xmls] == ["O", "AE", "S", "O", "S", "S"]
+    assert find_texts(files["consumer-in-yen.xml"], "GrandTotalAmount") == [str(xmls["consumer-in-yen"].total)]
+    assert find_texts(read_attachment(files["domestic.pdf"]), "Name").count(ODD_NAME) == 1
+    assert "reduces invoice " + domestic.number in read_text(files["credit-note.pdf"])
+
+
+def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, browser, bearer):
+    seller = Seller.objects.create(**GERMAN_SELLER)
+    invoice = make_invoice(alice.organization)
+    first = browser(alice).get(f"/invoices/{invoice.pk}/pdf")
+    seller.delete()
+    Resource.objects.update(name="renamed")
+    client, path = bearer(alice, "billing:read"), f"/api/v1/billing/invoices/{invoice.pk}"
+
+    assert client.get(f"{path}/pdf", headers={"Accept": "application/pdf"}).content == first.content
+    assert client.get(f"{path}/xml").content == read_attachment(first.content)
+    assert first["Content-Disposition"] == f'attachment; filename="{invoice.number}.pdf"'
+    text = read_text(first.content)
+    assert "1,522,000 instances €76.10" in text
+    assert "€0.05 per 1,000 instances beyond 10,000 a month" in text
+    assert "payments 720 hours €50.40" in text
+    assert f"Total in EUR {format_money(invoice.total, 'EUR')}" in text
+
+
+def test_a_draft_is_marked_and_has_no_xml(alice, browser, price_books):
+    BillingAccount.objects.create(organization=alice.organization, currency="KWD", country="KW")
+    draft, session = make_draft(alice.organization), browser(alice)
+
+    pdf = session.get(f"/invoices/{draft.pk}/pdf").content
+
+    assert "This is a draft" in read_text(pdf)
+    assert "KWD14.392" in read_text(pdf)
+    assert not PdfReader(BytesIO(pdf)).attachments
+    page = session.get(f"/invoices/{draft.pk}").text
+    assert ("Download PDF" in page, "Download XML" in page) == (True, False)
+    refusal = session.get(f"/invoices/{draft.pk}/xml")
+    assert (refusal.status_code, "A draft has no XML" in refusal.text) == (404, True)
+
+
+@pytest.mark.parametrize(
+    ("details", "reason"), [({"currency": "KWD", "country": "KW"}, "two decimals"), ({}, "needs a country")]
+)
+def test_an_invoice_that_the_standard_cannot_express_has_no_xml(price_books, details, reason):
+    with pytest.raises(NoElectronicInvoice, match=reason):
+        write_xml(bill(**details))
+
+
+def test_without_pango_only_the_pdf_is_missing(alice, browser, tmp_path, monkeypatch):
+    Seller.objects.create(**GERMAN_SELLER)
+    invoice, session = make_invoice(alice.organization), browser(alice)
+    for name in ("libpango-1.0.so", "libpango-1.0.so.0"):
+        (tmp_path / name).touch()
+    monkeypatch.setenv("LD_LIBRARY_PATH", str(tmp_path))
+
+    assert "lacks the library Pango" in session.get(f"/invoices/{invoice.pk}/pdf").text
+    assert session.get(f"/invoices/{invoice.pk}/xml").status_code == 200
+
+
+def test_the_pdf_writer_fetches_no_url(tmp_path):
+    style = tmp_path / "style.css"
+    style.write_text("p { color: red }")
+    with pytest.raises(PdfUnavailable) as refused:
+        convert_html(f'<link rel="stylesheet" href="{style.as_uri()}">', "", NOVEMBER.since)
+    assert style.as_uri() in refused.value.internal
+
+
+def test_writing_xml_opens_no_connection(price_books, monkeypatch):
+    invoice, addresses = bill(country="DE"), []
+
+    def refuse(_socket, address):
+        addresses.append(address)
+        raise ConnectionRefusedError
+
+    monkeypatch.setattr(socket.socket, "connect", refuse)
+    write_xml(invoice)
+    assert addresses == []
