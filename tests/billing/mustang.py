@@ -1,6 +1,7 @@
 """Mustang, a validator of Factur-X. It checks PDF/A with veraPDF, and the XML by the rules of EN 16931."""
 
 import hashlib
+import re
 import subprocess
 
 from embedded.files import file_lock

@@ -3,18 +3,20 @@
 import socket
 from datetime import timedelta
 from io import BytesIO
+from xml.etree import ElementTree
 
 import pytest
 from pypdf import PdfReader, PdfWriter
 
 from billing.documents.einvoice import write_xml
-from billing.documents.pdf import write_pdf
+from billing.documents.pdf import convert_html, write_pdf
+from billing.errors import NoElectronicInvoice, PdfUnavailable
 from billing.models import BillingAccount, Resource, Seller
 from billing.pricing.money import format_money
 from billing.services.corrections import add_adjustment, issue_credit_note
 from tenants.actor import SYSTEM
 from tests.billing import mustang
-from tests.billing.invoice_rows import make_invoice
+from tests.billing.invoice_rows import make_draft, make_invoice
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_resource, make_span
 from tests.factories import make_organization
 
