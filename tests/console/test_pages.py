@@ -20,6 +20,7 @@ from tests.provisioning.rows import make_backup
 CLUSTER_PAGES = ("cluster", "cluster_live", "cluster_connect", "cluster_connect_live", "cluster_backups")
 CLUSTER_WRITE_PAGES = (
     "cluster_settings",
+    "cluster_sleep_calendar",
     "cluster_suspend",
     "cluster_resume",
     "cluster_revoke-access",
@@ -101,6 +102,7 @@ def test_another_organizations_objects_return_404(
         "action": "retry",
         "webhook_id": "wh_1",
         "delivery_id": 1,
+        "export_id": "ex_1",
     }
     visited = set()
     for pattern in urlpatterns:
