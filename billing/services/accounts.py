@@ -50,9 +50,10 @@ def _set_field(account: BillingAccount, field: str, value: str) -> None:
 def check_currency(*, organization_id: UUID, currency: str) -> None:
     """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency."""
     plan = plan_of(organization_id)
-    priced_in = set(PriceBook.objects.filter(plan=plan).values_list("currency", flat=True))
+    books = PriceBook.objects.filter(plan_id=plan.slug, published_at__isnull=False)
+    priced_in = set(books.values_list("currency", flat=True))
     if priced_in and currency not in priced_in:
-        message = f"The plan {plan} has no prices in {currency}, so everything would be free. Add a price book first."
+        message = f"The plan {plan.name} has no prices in {currency}, so all would be free. Publish them first."
         raise InvalidRequest(message, field="currency")
 
 

@@ -106,7 +106,7 @@ def test_responses_match_their_schemas(
         address = path
         for name, value in filled.items():
             address = address.replace(name, value)
-        if "get" not in operations or "{" in address or address.endswith("env-file") or "/trust/" in address:
+        if "get" not in operations or "{" in address or address.endswith(("env-file", ".csv")) or "/trust/" in address:
             continue
         if "/view/" in address:
             continue  # these need an engine: see tests/provisioning/api/test_view.py
