@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from decimal import Decimal
 from typing import Any
 
 from django import forms
@@ -58,7 +57,7 @@ class PercentField(forms.DecimalField):
 
     widget = forms.TextInput
 
-    def to_python(self, value: Any) -> Decimal | None:
+    def to_python(self, value: Any) -> Any:
         """Parse the rate."""
         return super().to_python(value.replace(",", ".").strip(" %") if isinstance(value, str) else value)
 

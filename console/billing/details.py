@@ -43,8 +43,10 @@ def billing_details(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Show the billing details. On POST, change them."""
     account = get_account(actor)
     form = DetailsForm(request.POST or None, initial={field: getattr(account.row, field) for field in DETAILS})
-    if form.is_valid() and call_service(form, partial(change_details, actor=actor, details=form.cleaned_data)):
-        messages.success(request, "Saved. Invoices that are already final keep their details.")
-        return redirect("console:billing_details")
+    if form.is_valid():
+        change = partial(change_details, actor=actor, details=form.cleaned_data)
+        if call_service(form, change) is not None:
+            messages.success(request, "Saved. Invoices that are already final keep their details.")
+            return redirect("console:billing_details")
     context = {"form": form, "account": account}
     return render(request, "console/billing/details.html", context, status=status_of(form))
