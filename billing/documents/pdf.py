@@ -8,6 +8,7 @@ import sys
 from datetime import UTC, datetime
 from typing import Any
 
+from django.db import connection
 from django.template.loader import render_to_string
 from stdnum import iban
 
@@ -25,8 +26,7 @@ from billing.pricing.periods import start_of
 from billing.pricing.tax import Party, TaxRule
 from common.errors import Temporary
 
-# The database ends a request's transaction after 30 idle seconds.
-_TIMEOUT_SECONDS = 25
+_TIMEOUT_SECONDS = 120
 
 
 def write_pdf(invoice: Invoice) -> Download:
@@ -34,6 +34,9 @@ def write_pdf(invoice: Invoice) -> Download:
     created_at = start_of(invoice.issued_on) if invoice.issued_on else invoice.created_at.astimezone(UTC)
     html = render_to_string("billing/documents/invoice.html", _describe_invoice(invoice, created_at))
     xml = "" if explain_missing_xml(invoice) else write_xml(invoice).content.decode()
+    with connection.cursor() as cursor:
+        # The request's transaction waits for the child, and the database would end it after 30 s.
+        cursor.execute("SET LOCAL idle_in_transaction_session_timeout = 0")
     return Download(name_file(invoice, "pdf"), PDF, convert_html(html, xml, created_at))
 
 
@@ -59,15 +62,16 @@ def convert_html(html: str, xml: str, created_at: datetime) -> bytes:
 def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
     seller, buyer = Party(**invoice.seller), Party(**invoice.buyer)
     category = TaxCategory(invoice.tax_category)
+    lines = list(invoice.lines.all())
     amounts = {"net": invoice.net, "tax": invoice.tax, "total": invoice.total}
     return {
         "invoice": invoice,
         "title": f"{invoice.get_kind_display()} {invoice.number}" if invoice.is_final else "Draft invoice",
         "created_at": created_at.isoformat(timespec="seconds"),
         "seller": seller,
-        "buyer": buyer,
         "parties": [("From", seller.name, _list_details(seller)), ("To", buyer.name, _list_details(buyer))],
-        "lines": [_describe_line(line, invoice) for line in invoice.lines.all()],
+        "lines": [_describe_line(line, invoice) for line in lines],
+        "price_books": sorted({line.price_book for line in lines} - {""}),
         "tax_rule": TaxRule(category, invoice.tax_percent) if category is TaxCategory.STANDARD else None,
         "tax_note": TAX_NOTES[category],
         "iban": iban.format(seller.iban),
@@ -77,7 +81,8 @@ def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
 
 def _list_details(party: Party) -> list[str]:
     place, country = f"{party.postcode} {party.city}".strip(), list_countries().get(party.country, party.country)
-    return list(filter(None, (party.street, place, country, party.vat_id and f"VAT ID {party.vat_id}", party.email)))
+    vat_id, reference = party.vat_id and f"VAT ID {party.vat_id}", party.reference and f"Reference {party.reference}"
+    return list(filter(None, (party.street, place, country, vat_id, party.email, reference)))
 
 
 def _describe_line(line: InvoiceLine, invoice: Invoice) -> dict[str, Any]:
