@@ -135,7 +135,7 @@ def test_other_clusters_sleep_only_with_a_confirmation(alice, cluster, change):
 
 def test_a_stale_database_suspends_nothing(alice, cluster):
     make_budget(alice, "1 forecast suspend", amount=1, is_armed=True, now=database_now())
-    Installation.objects.update(stale_since=Now())
+    Installation.objects.update_or_create(defaults={"stale_since": Now()})
     sleep.run_due()
     assert reloaded(cluster).lifecycle == "running"
     assert sleep.has_due()

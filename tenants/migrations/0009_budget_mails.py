@@ -1,0 +1,33 @@
+"""Adds the kind of mail about a budget's threshold."""
+
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    dependencies = [
+        ("tenants", "0008_payment_mails"),
+    ]
+
+    operations = [
+        migrations.AlterField(
+            model_name="outgoingmail",
+            name="kind",
+            field=models.CharField(
+                choices=[
+                    ("confirm_address", "Confirm Address"),
+                    ("already_registered", "Already Registered"),
+                    ("reset_password", "Reset Password"),
+                    ("unknown_account", "Unknown Account"),
+                    ("invitation", "Invitation"),
+                    ("security_notice", "Security Notice"),
+                    ("needs_attention", "Needs Attention"),
+                    ("well_again", "Well Again"),
+                    ("budget_threshold", "Budget Threshold"),
+                    ("invoice_issued", "Invoice Issued"),
+                    ("invoice_overdue", "Invoice Overdue"),
+                    ("charge_failed", "Charge Failed"),
+                ],
+                max_length=24,
+            ),
+        ),
+    ]
