@@ -102,8 +102,8 @@ def _list_due(now: datetime) -> QuerySet[SleepState]:
 def _check_cluster(cluster_id: UUID, now: datetime) -> None:
     # The cluster is locked first, as for any change. Its stage and protection then hold until it is suspended.
     cluster = Cluster.objects.select_for_update(no_key=True, skip_locked=True).filter(pk=cluster_id).first()
-    state = cluster and _list_due(now).select_for_update(of=("self",)).filter(pk=cluster_id).first()
-    if cluster is None or state is None:
+    due = _list_due(now).select_for_update(of=("self",)).filter(pk=cluster_id)
+    if cluster is None or (state := due.first()) is None:
         return
     overruled_at = read.find_overruled_at(cluster)
     if not read.is_asleep(state, cluster, overruled_at):
