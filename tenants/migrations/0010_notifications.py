@@ -6,7 +6,7 @@ from django.db import migrations, models
 
 class Migration(migrations.Migration):
     dependencies = [
-        ("tenants", "0006_alert_mails"),
+        ("tenants", "0009_budget_mails"),
     ]
 
     operations = [
