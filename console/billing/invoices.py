@@ -24,7 +24,6 @@ def invoice_page(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpRe
         "invoice": invoice,
         "has_xml": not explain_missing_xml(invoice),
         "payment": load_payment_states([invoice])[invoice.pk],
-        "has_xml": not explain_missing_xml(invoice),
         "credit_notes": list(invoice.credit_notes.order_by("number")),
     }
     return render(request, "console/billing/invoice.html", context)
