@@ -8,6 +8,7 @@ import pytest
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.store import retention
 from tests.view.opensearch.exported import ExportScenario
+from tests.view.opensearch.proxy import Proxy
 
 DESTINATION = {"url": "https://search.test", "username": "exporter", "password": "hidden"}
 
@@ -82,6 +83,22 @@ def test_an_export_copies_again_only_after_a_release_without_exports_has_run(sce
         scenario.start()
     scenario.restart()
     assert (scenario.describe()["state"] == "copying") == has_missed_changes
+
+
+def test_an_export_copies_again_to_an_empty_server_that_did_not_confirm_its_template(scenario, tmp_path):
+    with Proxy(tmp_path, opensearch=None) as proxy:
+        scenario.finish()
+        scenario.create_export(proxy.destination("orders"))
+        scenario.database.execute("UPDATE export_positions SET source = 4")
+        scenario.restart()
+        proxy.responses = {"_refresh": (200, b"{}"), "_bulk": (503, b""), "_index_template": (404, b"")}
+        with pytest.raises(exporter.ExportFailed, match="404"):
+            scenario.export()
+        stored = {"index_templates": [{"index_template": {"_meta": {"cluster": str(tmp_path)}}}]}
+        proxy.responses["_index_template"] = 200, json.dumps(stored).encode()
+        with pytest.raises(exporter.ExportFailed, match="503"):
+            scenario.export()
+    assert count(scenario, "export_positions WHERE source = 0") == 1
 
 
 def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):

@@ -66,6 +66,8 @@ class SearchServer:
         self._view = view
         self._client = SearchClient(settings, view.networks)
         self._retention = SearchRetention(self._client, view, database, follower)
+        # Kept across failures, because a server may store the template and then fail to say so.
+        self._was_missing = False
 
     async def prepare(self) -> bool:
         """Store the template, and return whether it is new."""
@@ -74,10 +76,12 @@ class SearchServer:
         # Two clusters would overwrite and delete each other's documents.
         if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
             raise ExportFailed(_TAKEN)
+        self._was_missing |= not found
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
         await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
-        return not found
+        is_new, self._was_missing = self._was_missing, False
+        return is_new
 
     async def send(self, records: Sequence[Record]) -> int:
         """Index the records, and return how many were rejected."""
