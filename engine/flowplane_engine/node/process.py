@@ -55,7 +55,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)
-    http = ViewRoutes(view, verifier.read_scopes if verifier else None, otherwise=rest.route)
+    http = ViewRoutes(view, node, verifier.read_scopes if verifier else None, otherwise=rest.route)
     server = RpcServer(methods(handlers, node, authorize), http.route)
     certificate = _read_certificate(settings)
     await management.start(settings.management)

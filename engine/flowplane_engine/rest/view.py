@@ -1,10 +1,12 @@
-"""Passes the requests below /view/v1 on to the view, with the scopes of their tokens."""
+"""Passes the requests below /view/v1 on to the view, with the scopes of their tokens, and lists the nodes."""
 
 from __future__ import annotations
 
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from flowplane_engine.rest.service import check_access
 from flowplane_engine.rpc.http import HttpError, HttpResponse
@@ -13,20 +15,28 @@ from flowplane_engine.view.protocol import Question
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.gateway.cluster import Topology
     from flowplane_engine.node.view_host import ViewHost
     from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
 
 _PREFIX: Final = "/view/v1/"
+_NO_STORE: Final = (("cache-control", "no-store"),)
 
 
 class ViewRoutes:
     """Serves the view beside another service."""
 
     def __init__(
-        self, view: ViewHost, read_scopes: Callable[[str], frozenset[str] | None] | None, *, otherwise: HttpService
+        self,
+        view: ViewHost,
+        topology: Topology,
+        read_scopes: Callable[[str], frozenset[str] | None] | None,
+        *,
+        otherwise: HttpService,
     ) -> None:
         """`read_scopes` checks the authorization header; None allows all."""
         self._view = view
+        self._topology = topology
         self._read_scopes = read_scopes
         self._otherwise = otherwise
 
@@ -34,7 +44,20 @@ class ViewRoutes:
         """Accept a request by its head, or raise `HttpError`."""
         if not head.target.startswith(_PREFIX):
             return self._otherwise(head)
-        return partial(self._respond, head, check_access(head, self._read_scopes))
+        scopes = check_access(head, self._read_scopes)
+        if (head.method, head.target) == ("GET", f"{_PREFIX}nodes"):
+            return self._list_nodes
+        return partial(self._respond, head, scopes)
+
+    async def _list_nodes(self, _body: bytes) -> HttpResponse:
+        """Each node answers this itself, because it matters most while the view's node is down."""
+        topology = self._topology
+        partitions = topology.layout.partition_ids
+        nodes = [
+            {"id": member.node_id, "leads": [it for it in partitions if topology.find_leader(it) == member.node_id]}
+            for member in topology.members
+        ]
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=_NO_STORE)
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
@@ -44,4 +67,4 @@ class ViewRoutes:
             return error.describe(head.target)
         if answer.detail:
             return HttpError(HTTPStatus(answer.status), answer.detail, title=answer.title).describe(head.target)
-        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=(("cache-control", "no-store"),))
+        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=_NO_STORE)

@@ -114,11 +114,15 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         assert_refused(client.request("POST", "rebuild", token=reader), 403, "workflows:write")
         assert_refused(client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the view")
         assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
+        assert_refused(client.request("GET", "nodes"), 401, "needs an access token")
+        nodes = client.request("GET", "nodes", token=issuer.token(aud=[f"{AUDIENCE}/view"]))
+        assert nodes.json() == {"items": [{"id": 0, "leads": [1]}]}
 
 
 def test_an_engine_without_a_view_says_so(tmp_path):
     with NodeProcess(tmp_path / "data") as node, ViewClient(node.port) as client:
         assert_refused(client.request("GET", "overview"), 501, "--view no")
+        assert client.request("GET", "nodes").status_code == 200
 
 
 def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
@@ -133,6 +137,9 @@ def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
         wait_until(lambda: keys <= set(map(int, client.keys(element="pack"))))
         wait_until(lambda: "idle" in [it["type"] for it in client.ask("job-types")["items"]])
         assert [bool(find_view(node)) for node in cluster.nodes.values()] == [True, False, False]
+        nodes = client.request("GET", "nodes").json()["items"]
+        assert sorted(node["id"] for node in nodes) == [0, 1, 2]
+        assert sorted(partition for node in nodes for partition in node["leads"]) == [1, 2, 3]
 
         cluster.kill_machine(0)
         keys.add(cluster.create({"id": "later"}))
