@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from console.labels import Label
 from provisioning.enums import ConditionType, Phase, is_true
 from provisioning.selectors import ClusterDetail
+from provisioning.spec import lists_nodes
 
 _RUNNING = Label("Running", "runs")
 
@@ -30,8 +31,13 @@ class NodeTable:
     summary: str
 
 
-def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None = None) -> NodeTable:
-    """Return what the engine has said of its nodes, or without that what the cluster's conditions imply."""
+def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None = None) -> NodeTable | None:
+    """Return what the engine has said of its nodes, or without that what the cluster's conditions imply.
+
+    A release that cannot be asked has no table.
+    """
+    if not lists_nodes(cluster.row.release_id):
+        return None
     numbers, partitions = range(cluster.row.size.nodes), range(1, cluster.row.partitions + 1)
     if leadership is None:
         state, summary = _infer(cluster)

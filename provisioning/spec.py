@@ -96,6 +96,11 @@ def can_export(release: str) -> bool:
     return has_view(release) and not release.startswith("1.4.")
 
 
+def lists_nodes(release: str) -> bool:
+    """Return whether a token for the view may ask for the nodes, which came with the exports."""
+    return can_export(release)
+
+
 @dataclass(frozen=True, slots=True)
 class DesiredRelease:
     """An engine release, as a region needs it.

@@ -10,7 +10,7 @@ from provisioning import trust
 from provisioning.backends.engine.client import RequestTimeouts
 from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import Lifecycle
+from provisioning.spec import Lifecycle, lists_nodes
 from tenants import tokens
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -23,16 +23,13 @@ def leadership_of(actor: Actor, cluster: ClusterDetail) -> dict[int, set[int]] |
     """Return the partitions that each running node leads, or None if the engine cannot tell. One statement."""
     actor.require(Permission.CLUSTERS_READ)
     row, authority = cluster.row, trust.read_certificates(settings.CA_CERT_FILE)
-    if not (cluster.is_managed and row.endpoint_rest and row.lifecycle == Lifecycle.RUNNING and authority):
+    if not (lists_nodes(row.release_id) and row.endpoint_grpc and row.lifecycle == Lifecycle.RUNNING and authority):
         return None
-    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS, prefix="/v2")
+    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS)
     try:
-        response = client.request("GET", "topology", token=tokens.issue_topology_token(actor, row.audience_id))
+        response = client.request("GET", "nodes", token=tokens.issue_view_token(actor, row.audience_id))
     except NoResponse:
         return None
-    if response.status != HTTPStatus.OK or not isinstance(topology := response.content, dict):
+    if response.status != HTTPStatus.OK or not isinstance(answer := response.content, dict):
         return None
-    return {
-        node["nodeId"]: {partition["partitionId"] for partition in node["partitions"] if partition["role"] == "leader"}
-        for node in topology["brokers"]
-    }
+    return {node["id"]: set(node["leads"]) for node in answer["items"]}

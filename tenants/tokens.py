@@ -338,18 +338,6 @@ def issue_view_token(actor: Actor, audience_id: UUID) -> str:
         NotFound: the audience belongs to another organization.
         Temporary: the installation has no signing key yet.
     """
-    return _issue_own_token(actor, audience_id, "/view", actor.permissions & VIEW_SCOPES)
-
-
-def issue_topology_token(actor: Actor, audience_id: UUID) -> str:
-    """Return a short-lived token with which Flowplane asks for a cluster's topology. Raises as `issue_view_token`.
-
-    The engine has no narrower token for that than a client's, so it must never reach the actor.
-    """
-    return _issue_own_token(actor, audience_id, "", ())
-
-
-def _issue_own_token(actor: Actor, audience_id: UUID, suffix: str, scopes: Collection[str]) -> str:
     audiences = Audience.objects.for_organization(actor.organization).filter(pk=audience_id)
     keys = _signing_keys().annotate(now=Now(), version=Subquery(audiences.values("token_version")))
     found = keys.values_list("kid", "now", "version").first()
@@ -362,10 +350,10 @@ def _issue_own_token(actor: Actor, audience_id: UUID, suffix: str, scopes: Colle
     claims = {
         "iss": settings.API_URL,
         "sub": actor.principal_id,
-        "aud": [f"{Audience(pk=audience_id, token_version=version).value}{suffix}"],
+        "aud": [f"{Audience(pk=audience_id, token_version=version).value}/view"],
         "iat": issued_at,
         "exp": issued_at + VIEW_TOKEN_SECONDS,
-        "scope": " ".join(sorted(scopes)),
+        "scope": " ".join(sorted(actor.permissions & VIEW_SCOPES)),
     }
     return _encode(kid, claims)
 

@@ -6,7 +6,7 @@ from provisioning import selectors
 from provisioning.models import Cluster
 from tenants import tokens
 from tests.console.pages import page, text_of
-from tests.provisioning.rows import make_healthy
+from tests.provisioning.rows import make_healthy, offer_release
 
 
 def test_a_node_that_the_engine_omits_is_not_running(alice, orders):
@@ -22,8 +22,17 @@ def test_a_node_that_the_engine_omits_is_not_running(alice, orders):
 def test_without_an_answer_nodes_are_called_healthy_only_when_the_cluster_is(browser, alice, orders):
     session, url, address = browser(alice), page("cluster_nodes", orders.row.pk), f"localhost:{free_port()}"
     tokens.ensure_signing_key()
-    Cluster.objects.update(endpoint_grpc=address, endpoint_rest=f"https://{address}")
+    Cluster.objects.update(endpoint_grpc=address)
     assert ">Unknown<" in text_of(session, url)
     make_healthy(orders.row)
     text = text_of(session, url)
     assert (">Running<" in text, "All are healthy." in text, "Leads" in text) == (True, True, False)
+
+
+def test_an_earlier_release_has_its_layout_instead_of_a_table(browser, alice, orders):
+    offer_release("1.4.0")
+    Cluster.objects.update(release="1.4.0")
+    session = browser(alice)
+    text = text_of(session, page("cluster", orders.row.pk))
+    assert ("Nodes and partitions" in text, "<dt>Layout</dt>" in text) == (False, True)
+    assert not text_of(session, page("cluster_nodes", orders.row.pk)).strip()

@@ -9,6 +9,7 @@ from console.csp import POLICY
 from embedded.http_client import wait_for
 from embedded.scratch import free_port
 from provisioning import services
+from provisioning.backends.engine.view import ViewClient
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
 from tenants.roles import Role
@@ -229,7 +230,11 @@ def test_each_list_says_when_it_has_changed_and_only_then(user, view, view_engin
 
 
 @pytest.mark.usefixtures("view")
-def test_the_engine_names_the_leader_and_its_token_stays_in_the_web_process(user, orders):
-    Cluster.objects.update(endpoint_rest=f"https://{orders.row.endpoint_grpc}")
-    text = text_of(user, page("cluster_nodes", orders.row.pk))
+@pytest.mark.usefixtures("view")
+def test_the_engine_names_the_leader_to_a_token_for_the_view(browser, acorn, orders, view_engine, monkeypatch):
+    sent, send = [], ViewClient.request
+    monkeypatch.setattr(ViewClient, "request", lambda *it, token: sent.append(token) or send(*it, token=token))
+    text = text_of(browser(make_person(acorn, role=Role.VIEWER)), page("cluster_nodes", orders.row.pk))
     assert ("Leads </span>1<" in text, ">Running<" in text, "eyJ" in text) == (True, True, False)
+    (token,) = sent
+    assert view_engine.request("GET", "/v2/topology", token).status_code == 401

@@ -38,17 +38,14 @@ class NoResponse(Exception):
 class ViewClient:
     """A client of one endpoint. It follows no redirect, uses no proxy, and never sends a request twice."""
 
-    def __init__(
-        self, address: str, *, authority: str, timeouts: RequestTimeouts = TIMEOUTS, prefix: str = "/view/v1"
-    ) -> None:
+    def __init__(self, address: str, *, authority: str, timeouts: RequestTimeouts = TIMEOUTS) -> None:
         """`address` is host:port, and `authority` the PEM certificates that may have signed the engine's."""
         self._address = address
         self._authority = authority
         self._timeouts = timeouts
-        self._prefix = prefix
 
     def request(self, method: str, target: str, *, token: str, body: bytes | None = None) -> NodeResponse:
-        """Send a request to `target`, which is quoted and relative to the prefix. Raises `NoResponse`."""
+        """Send a request to `target`, which is quoted and relative to /view/v1/. Raises `NoResponse`."""
         headers = {"Host": self._address, "Authorization": f"Bearer {token}", "Accept": "application/json"}
         if body is not None:
             headers["Content-Type"] = "application/json"
@@ -57,7 +54,7 @@ class ViewClient:
             deadline = time.monotonic() + self._timeouts.read
             connection.timeout = self._timeouts.read
             try:
-                connection.request(method, f"{self._prefix}/{target}", body, headers, preload_content=False)
+                connection.request(method, f"/view/v1/{target}", body, headers, preload_content=False)
                 with connection.getresponse() as response:
                     return NodeResponse(response.status, _read_body(response, deadline))
             except _NETWORK_ERRORS as error:
