@@ -1,9 +1,9 @@
-"""The finder (Ctrl K): searches the pages, clusters, credentials, members and IDs of an organization."""
+"""The finder (Ctrl K): searches the pages, clusters, credentials, members, IDs and processes of an organization."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
@@ -14,12 +14,12 @@ from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_GET
 
-from common.errors import NotFound, NotPermitted
+from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console import buttons
 from console.labels import title_of
 from console.navigation import account_links, organization_links, organization_url
 from console.views.common import organization_page
-from provisioning import selectors
+from provisioning import selectors, workflows
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants import selectors as tenancy
@@ -61,11 +61,21 @@ class FinderEntry:
 @organization_page
 def find(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List what matches the query. Enter in the dialog opens the first match instead."""
+    return _respond(request, actor)
+
+
+@require_GET
+@organization_page
+def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """The same below a cluster's view, whose addresses are kept private: the query may name an instance or process."""
+    selectors.archive_source(actor, cluster_id)
+    # Only if nothing else matches, so that the way to a page never waits for an engine.
+    return _respond(request, actor, otherwise=_processes(actor, cluster_id))
+
+
+def _respond(request: HttpRequest, actor: Actor, otherwise: Iterable[FinderEntry] = ()) -> HttpResponse:
     query = request.GET.get("q", "").strip()
-    words = query.casefold().split()
-    matches = list(islice((entry for entry in _entries(request, actor, query) if entry.matches(words)), _MAX_MATCHES))
-    # The cluster “orders” comes before “orders copy”, although it is older.
-    matches.sort(key=lambda entry: entry.title.casefold() != query.casefold())
+    matches = _match(_entries(request, actor, query), query) or _match(otherwise, query)
     context = {"query": query, "matches": matches}
     if "HX-Request" in request.headers:
         return render(request, "console/parts/matches.html", context)
@@ -74,12 +84,20 @@ def find(request: HttpRequest, actor: Actor) -> HttpResponse:
     return render(request, "console/find.html", context)
 
 
-@require_GET
-@organization_page
-def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """The same below a cluster's view, whose addresses are kept private: the query may be an instance's key."""
-    selectors.archive_source(actor, cluster_id)
-    return find(request)
+def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
+    words = query.casefold().split()
+    matches = islice((entry for entry in entries if entry.matches(words)), _MAX_MATCHES)
+    # The cluster “orders” comes before “orders copy”, although it is older.
+    return sorted(matches, key=lambda entry: entry.title.casefold() != query.casefold())
+
+
+def _processes(actor: Actor, cluster_id: UUID) -> Iterator[FinderEntry]:
+    """Yield a cluster's processes, if the actor may see them and its view answers."""
+    with suppress(ControlPlaneError):
+        detail = selectors.cluster(actor, cluster_id)
+        for process in workflows.ask(actor, detail, "processes")["items"]:
+            url = reverse("console:view_process", args=[cluster_id, process["process_id"]])
+            yield FinderEntry(process["name"], f"Process of {detail.row.name}", url, process["process_id"])
 
 
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:

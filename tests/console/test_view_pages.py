@@ -198,6 +198,16 @@ def test_the_finder_opens_an_instance_below_the_private_prefix(user, view, order
     assert response["Location"] == f"{view}/instances/{key}"
 
 
+def test_the_finder_opens_a_process_for_those_who_may_see_it(user, browser, acorn, view, process):
+    query = {"q": process.upper(), "open": "first"}
+    response = user.get(f"{view}/find", query)
+    assert (response["Location"], response["Cache-Control"]) == (f"{view}/processes/{process}", "no-store")
+    billing = browser(make_person(acorn, role=Role.BILLING)).get(f"{view}/find", query)
+    assert b"Nothing in this organization matches" in billing.content
+    Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
+    assert b"Nothing in this organization matches" in user.get(f"{view}/find", query).content
+
+
 def test_only_an_instances_page_may_call_the_readers_decoder(user, view, view_engine, process):
     instance = f"instances/{view_engine.start(process)}"
 
