@@ -98,8 +98,8 @@ class AccountForm(PartyForm):
         choices=_list_currency_choices,
         initial=lambda: settings.BILLING_CURRENCY,
         show_hidden_initial=True,
-        help_text="A change applies from next month, or at once if the organization has never had a cluster. "
-        "Invoices keep their currency.",
+        help_text="A change applies from next month, or at once if the organization has never had a cluster or an "
+        "adjustment. Invoices keep their currency.",
     )
 
     def check(self) -> None:

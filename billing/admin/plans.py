@@ -8,7 +8,10 @@ from django.http import HttpRequest
 
 from billing.models import LimitException, Plan, Subscription
 from billing.plans import FREE, LIMITS
+from billing.services import accounts
+from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
+from tenants.db_time import database_now
 
 
 class PlanForm(ChangeForm):
@@ -46,6 +49,20 @@ class PlanAdmin(OperatorAdmin):
         return ("slug",) if obj else ()
 
 
+class SubscriptionForm(ChangeForm):
+    """Rejects a plan that would be free by mistake."""
+
+    def clean(self) -> None:
+        """Refuse a plan whose prices are all in other currencies."""
+        super().clean()
+        if self.changes("organization", "plan"):
+            organization, plan = self.value_of("organization"), self.value_of("plan")
+            try:
+                accounts.check_plan(organization_id=organization.pk, plan=plan, now=database_now())
+            except InvalidRequest as error:
+                self.refuse("plan", error.message)
+
+
 @admin.register(Subscription)
 class SubscriptionAdmin(OperatorAdmin):
     """An organization without a row here is on the free plan."""
@@ -55,6 +72,7 @@ class SubscriptionAdmin(OperatorAdmin):
     list_select_related = ("organization", "plan")
     search_fields = ("organization__name",)
     autocomplete_fields = ("organization",)
+    form = SubscriptionForm
     may_add = may_change = may_delete = True
 
     def get_readonly_fields(self, request: HttpRequest, obj: Subscription | None = None) -> tuple[str, ...]:

@@ -8,9 +8,11 @@ from uuid import UUID
 
 from django.core.exceptions import ValidationError
 from django.db import transaction
+from django.db.models import Q
 
 from billing.entitlements import plan_of
-from billing.models import BillingAccount, PriceBook, Resource
+from billing.models import Adjustment, BillingAccount, Plan, PriceBook, Resource
+from billing.plans import PlanTerms
 from billing.pricing.parties import clean_details
 from billing.pricing.periods import Period
 from billing.selectors.accounts import find_account
@@ -49,21 +51,34 @@ def _set_field(account: BillingAccount, field: str, value: str) -> None:
 
 def check_currency(*, organization_id: UUID, currency: str) -> None:
     """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency."""
-    plan = plan_of(organization_id)
-    books = PriceBook.objects.filter(plan_id=plan.slug, published_at__isnull=False)
+    _require_prices(organization_id, plan_of(organization_id), currency, field="currency")
+
+
+def check_plan(*, organization_id: UUID, plan: Plan, now: datetime) -> None:
+    """Raise `InvalidRequest` if the plan has prices, but none in the organization's present or coming currency."""
+    account = find_account(organization_id)
+    for currency in (account.currency_in(Period.at(now)), account.currency):
+        _require_prices(organization_id, plan, currency, field="plan")
+
+
+def _require_prices(organization_id: UUID, plan: Plan | PlanTerms, currency: str, *, field: str) -> None:
+    books = PriceBook.objects.filter(
+        Q(organization=None) | Q(organization_id=organization_id), plan_id=plan.slug, published_at__isnull=False
+    )
     priced_in = set(books.values_list("currency", flat=True))
     if priced_in and currency not in priced_in:
         message = f"The plan {plan.name} has no prices in {currency}, so all would be free. Publish them first."
-        raise InvalidRequest(message, field="currency")
+        raise InvalidRequest(message, field=field)
 
 
 def end_currency(*, organization_id: UUID, now: datetime) -> dict[str, str]:
     """Return `former_currencies` for a change of currency, which must leave alone what was charged so far.
 
-    The running month keeps its currency too, unless the organization has never had a resource.
+    The running month keeps its currency too, unless the organization has never had a resource or an adjustment.
     """
     lock_organization(organization_id)
     account, running = find_account(organization_id), Period.at(now)
-    last = running if Resource.objects.for_organization(organization_id).exists() else running.previous
+    is_charged = any(model.objects.for_organization(organization_id).exists() for model in (Resource, Adjustment))
+    last = running if is_charged else running.previous
     earlier = {month: currency for month, currency in account.former_currencies.items() if month < str(last)}
     return earlier | {str(last): account.currency_in(last)}

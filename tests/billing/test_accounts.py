@@ -4,7 +4,7 @@ import pytest
 from django.db import ProgrammingError, transaction
 from django.urls import reverse
 
-from billing.models import BillingAccount, Seller
+from billing.models import BillingAccount, Seller, Subscription
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party
 from billing.selectors.accounts import load_buyers, load_currencies, load_seller
@@ -12,6 +12,7 @@ from billing.selectors.statements import compute_statements
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.scoping import scope
+from tests.billing.invoice_rows import adjust
 from tests.billing.rows import make_price_book, make_resource
 from tests.conftest import web_role
 from tests.operator_site.conftest import operator, site
@@ -95,6 +96,34 @@ def test_an_organization_without_a_cluster_gets_its_currency_at_once(acorn, site
     submit(site, "billingaccount_change", account.pk, currency="KWD")
     assert load_currencies([acorn.pk]) == {acorn.pk: "KWD"}
     assert load_currencies([acorn.pk], Period.at(database_now()).previous) == {acorn.pk: "EUR"}
+
+
+def test_a_new_currency_loses_no_charge_of_the_running_month(acorn, site):
+    now = database_now()
+    adjust(acorn, 5_000, "Training day", now=now)
+    submit(site, "billingaccount_add", organization=acorn.pk, currency="KWD")
+    statement = compute_statements([acorn.pk], Period.at(now), now=now)[acorn.pk]
+    assert (statement.net, statement.currency) == (5_000, "EUR")
+
+
+def test_another_organizations_prices_allow_no_currency(acorn, birch, site):
+    make_price_book()
+    make_price_book(currency="JPY", organization=birch)
+    assert "no prices in JPY" in submit(site, "billingaccount_add", organization=acorn.pk, currency="JPY").text
+    assert submit(site, "billingaccount_add", organization=birch.pk, currency="JPY").status_code == 302
+
+
+@pytest.mark.parametrize(("running", "coming"), [("JPY", "EUR"), ("EUR", "JPY")])
+def test_a_plan_needs_prices_in_the_organizations_currencies(acorn, site, running, coming):
+    former = {str(Period.at(database_now())): running}
+    BillingAccount.objects.create(organization=acorn, currency=coming, former_currencies=former)
+    make_price_book("team")
+    assert "no prices in JPY" in submit(site, "subscription_add", organization=acorn.pk, plan="team").text
+    subscription = Subscription.objects.create(organization=acorn, plan_id="free")
+    assert "no prices in JPY" in submit(site, "subscription_change", subscription.pk, plan="team").text
+
+    make_price_book("team", currency="JPY")
+    assert submit(site, "subscription_change", subscription.pk, plan="team").status_code == 302
 
 
 def test_an_operator_states_one_seller(site):
