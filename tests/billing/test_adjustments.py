@@ -4,11 +4,12 @@ from datetime import timedelta
 
 import pytest
 
-from billing.models import Invoice, InvoiceLine, LateCount
+from billing.models import Coupon, InstanceCount, Invoice, InvoiceLine, LateCount, Redemption, Subscription
 from billing.pricing.descriptions import describe_charge
 from billing.selectors.invoices import sum_credit_notes
 from billing.selectors.statements import compute_statements
 from billing.services import corrections
+from billing.services.folding import fold_final_periods
 from billing.services.invoices import DRAFT_DELAY, run_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants.actor import SYSTEM
@@ -22,7 +23,7 @@ from tests.billing.invoice_rows import (
     make_taxing_seller,
     make_usage,
 )
-from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource
+from tests.billing.rows import LONG_AGO, NOVEMBER, backdate, make_count, make_price_book, make_resource
 
 pytestmark = pytest.mark.django_db
 
@@ -88,6 +89,29 @@ def test_late_instances_get_the_terms_of_their_hour_with_its_discount_and_minimu
     count_late(orders, 1_000, FINAL_AT, hour=changed_at)
     invoice_month(DECEMBER)
     assert [amount for _, amount in list_adjustments(DECEMBER)] == [900, 0]
+
+
+def test_late_instances_of_a_folded_month_get_its_trial_and_what_is_left_of_its_coupon(acorn):
+    hour = timedelta(hours=1)
+    trial_until, redeemed_at = NOVEMBER.since + 12 * hour, NOVEMBER.since + 15 * 24 * hour
+    make_price_book("team", prices=[("instances", "", 0, 1, 1)])
+    Subscription.objects.create(organization=acorn, plan_id="team", created_at=LONG_AGO, trial_until=trial_until)
+    coupon = Coupon.objects.create(code="WELCOME1", amount_off=1_000, currency="EUR", months=1)
+    Redemption.objects.create(organization=acorn, coupon=coupon, since=redeemed_at, until=NOVEMBER.until)
+    backdate(acorn, NOVEMBER.since)
+    orders, hours = make_resource(acorn), (trial_until - hour, trial_until, redeemed_at)
+    for begins in hours:
+        make_count(orders, begins, 300)
+    assert invoice_month(NOVEMBER).net == 300
+    fold_final_periods()
+    assert not InstanceCount.objects.exists()
+
+    for begins in hours:
+        count_late(orders, 700, FINAL_AT, hour=begins)
+    invoice_month(DECEMBER)
+
+    # Half a month has half the coupon, of which 300 are used.
+    assert [amount for _, amount in list_adjustments(DECEMBER)] == [0, 700, 500]
 
 
 def test_a_credit_that_exceeds_a_month_is_used_up_later(acorn):
