@@ -20,7 +20,8 @@ from uuid import uuid4
 from playwright.sync_api import expect, sync_playwright
 
 from embedded.errors import SetupError
-from embedded.machine import prepare_machine, running
+from embedded.machine import Machine, prepare_machine, running
+from embedded.sample_month import fill_month
 from embedded.sample_orders import CARRIER_ERROR, SampleShop
 from embedded.scratch import free_ports, temporary_home
 from embedded.setup import CHECKOUT
@@ -192,8 +193,8 @@ class ScreenshotWriter:
         page.screenshot(path=self.folder / f"{name}.png", animations="disabled")
 
 
-def take_screenshots(public_url: str, folder: Path) -> None:
-    """Take all documentation screenshots on the installation at this URL."""
+def take_screenshots(public_url: str, folder: Path, machine: Machine | None = None) -> None:
+    """Take the documentation's screenshots on the installation at this URL. That of the usage needs its machine."""
     folder.mkdir(parents=True, exist_ok=True)
     writer = ScreenshotWriter(folder)
     with browser() as context:
@@ -215,6 +216,11 @@ def take_screenshots(public_url: str, folder: Path) -> None:
         writer.capture(ada.page, "process", DESKTOP)
         ada.page.locator("tr", has_text=CARRIER_ERROR).get_by_role("link").first.click()
         writer.capture(ada.page, "instance", (DESKTOP[0], 1000))
+        if machine is not None:
+            fill_month(machine, cluster_id)
+            ada.open("/usage")
+            expect(ada.page.locator("#net")).to_be_visible()
+            writer.capture(ada.page, "usage", DESKTOP)
         ada.page.goto(overview)
         expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
         ada.page.emulate_media(color_scheme="dark")
@@ -224,12 +230,12 @@ def take_screenshots(public_url: str, folder: Path) -> None:
 
 
 @contextlib.contextmanager
-def temporary_installation() -> Iterator[str]:
-    """Run an empty temporary installation and yield its URL."""
+def temporary_installation() -> Iterator[Machine]:
+    """Run an empty temporary installation."""
     with temporary_home() as home:
         machine = prepare_machine(home, free_ports())
         with running(machine, lambda title: contextlib.nullcontext(print(title))):
-            yield machine.ports.public_url
+            yield machine
 
 
 def main() -> int:
@@ -238,10 +244,10 @@ def main() -> int:
     parser.add_argument("--url", help="a running demo's URL, such as http://localhost:8080")
     parser.add_argument("--into", type=Path, default=IMAGES_DIR, help="the folder for the screenshots")
     options = parser.parse_args()
-    source = contextlib.nullcontext(options.url) if options.url else temporary_installation()
+    source = contextlib.nullcontext() if options.url else temporary_installation()
     try:
-        with source as public_url:
-            take_screenshots(public_url, options.into)
+        with source as machine:
+            take_screenshots(machine.ports.public_url if machine else options.url, options.into, machine)
     except SetupError as error:
         print(error, file=sys.stderr)
         return 1

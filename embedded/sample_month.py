@@ -1,0 +1,28 @@
+"""Gives a new cluster a past, so that the picture of the usage page has something to show."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from embedded.machine import Machine
+
+_BACKDATE = """
+from billing.models import InstanceCount, Resource, UsageSpan
+from billing.pricing.periods import Period, start_of
+from tenants.db_time import database_now
+
+now, orders = database_now(), Resource.objects.get(pk=cluster_id)
+period, own = Period.at(now), {"organization_id": orders.organization_id}
+UsageSpan.objects.filter(resource=orders, until=None).update(since=period.since)
+payments = Resource.objects.create(id=uuid4(), name="payments", kind=orders.kind, region=orders.region, **own)
+UsageSpan.objects.create(resource=payments, meter="running_time", size="resilient", level=1, since=period.since, **own)
+for day in period.days[: now.day - 1]:
+    instances = (60_000 if day.weekday() < 5 else 15_000) + day.day * 7919 % 9000
+    InstanceCount.objects.create(resource=orders, hour=start_of(day), instances=instances, **own)
+"""
+
+
+def fill_month(machine: Machine, cluster_id: str) -> None:
+    """Let the cluster, and a second one, have run since the month began."""
+    machine.manage("system", "shell", "-c", f"from uuid import uuid4; cluster_id = {cluster_id!r}{_BACKDATE}")
