@@ -102,7 +102,7 @@ SENTENCES: dict[str, str] = {
     "member.role_changed": "Changed a member’s role",
     "operation.cancelled": "Cancelled an operation",
     "operation.retry_requested": "Asked to retry an operation",
-    "operator.adjustment.created": "Added a charge or a credit",
+    "operator.adjustment.added": "Added a charge or a credit",
     "operator.arrears.time_granted": "Granted more time to pay",
     "operator.cluster.released": "Resumed changes to a paused cluster",
     "operator.cluster.woken": "Queued a cluster for reconciliation",

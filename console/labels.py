@@ -103,6 +103,7 @@ LABELS: dict[str, Label] = {
     Permission.VARIABLES_READ: Label("View variables"),
     Permission.WORKFLOWS_WRITE: Label("Repair workflows"),
     Permission.AUDIT_READ: Label("View the audit trail"),
+    Permission.BILLING_READ: Label("View usage, invoices and budgets"),
 }
 
 # Step states have their own labels, because they share values with operation states but are shown differently.

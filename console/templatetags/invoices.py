@@ -11,11 +11,9 @@ from django.utils.safestring import SafeString
 
 from billing.enums import Meter
 from billing.pricing.descriptions import describe_quantity, describe_tier
-from billing.pricing.money import format_money
 from billing.selectors.payments import PaymentState, load_payment_states
 
 register = template.Library()
-register.filter("money", format_money)
 
 _MARKS = {"draft": "moves", "open": "waits", "refund_due": "waits", "overdue": "stops"}
 

@@ -17,6 +17,7 @@ from provisioning.selectors import sleep as read
 from provisioning.services import sleep_requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
+from tenants.api.idempotency import idempotent
 from tenants.db_time import database_now
 
 if TYPE_CHECKING:
@@ -61,6 +62,7 @@ class SleepCalendarView(ActorView):
         request=SleepCalendarChange,
         responses=SleepCalendarSchema,
     )
+    @idempotent()
     def put(self, request: Request, cluster_id: UUID) -> Response:
         """Set the hours in which the cluster runs. Outside them it is suspended, also right now."""
         cluster = selectors.cluster(self.actor, cluster_id).row
@@ -72,6 +74,7 @@ class SleepCalendarView(ActorView):
         return Response(_represent(calendar, cluster))
 
     @extend_schema(operation_id="delete_sleep_calendar", summary="Remove a sleep calendar", responses={204: None})
+    @idempotent()
     def delete(self, request: Request, cluster_id: UUID) -> Response:
         """Remove the calendar. If it has suspended the cluster, the cluster is resumed."""
         sleep_requests.remove_calendar(actor=self.actor, cluster_id=cluster_id, now=database_now())

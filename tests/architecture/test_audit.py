@@ -85,6 +85,7 @@ FORMS: dict[str, dict[str, Any]] = {
         "plan_type": "small",
         "release": f"stable/{CURRENT_RELEASE}",
     },
+    "/billing-details": {"legal_name": "Acorn Ltd"},
     "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
     "/budget/question": {"dismiss": ""},
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},

@@ -113,7 +113,7 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
             p["name"]: p["schema"] for p in operations.get("get", {}).get("parameters", ()) if p["in"] == "query"
         }
         # An engine applies the filters of its view: see tests/provisioning/api/test_view.py.
-        if "limit" not in schemas or "/view/" in path:
+        if "limit" not in schemas or "/view/" in path or not schemas.keys() - {"limit", "cursor"}:
             continue
         address = path.format(**resources.ids)
         items = client.get(address).json()["items"]

@@ -18,8 +18,8 @@ DECLARED = {requirement.name.lower(): requirement for requirement in map(Require
 LOCKED = dict(re.findall(r"^([\w.-]+)==(\S+)", (CHECKOUT / "requirements/embedded.txt").read_text(), re.MULTILINE))
 # A checkout's virtual environment comes with pip.
 ONLY_IN_THE_WHEEL = {"pip"}
-# Their major version is the year, and the newest list of authorities or time zones is the best.
-UNBOUNDED = {"certifi", "tzdata"}
+# Their major version is the year, and the newest list of authorities, time zones or VAT rates is the best.
+UNBOUNDED = {"certifi", "eu-vat-rates-data", "tzdata"}
 
 
 def read_requirements(name: str) -> list[Requirement]:

@@ -18,6 +18,8 @@ from rest_framework.test import APIClient
 from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
+from tests.billing.budget_rows import make_calendar, make_question
+from tests.billing.invoice_rows import make_invoice
 from tests.config.schemas import to_strict_schema
 from tests.conftest import RestClient
 from tests.factories import Person
@@ -98,6 +100,9 @@ def test_responses_match_their_schemas(
     verified = make_backup(cluster, verified_at=Now(), recovery_seconds=12.5, loss_seconds=3600.0)
     Cluster.objects.filter(pk=cluster.pk).update(timeline=1, data_source=verified)
     services.drill_backup(actor=alice.actor, backup_id=verified.pk)
+    make_calendar(alice, cluster)
+    make_question(alice)
+    make_invoice(alice.organization)
     client = api(alice)
     operation = client.get(f"/api/v1/clusters/{cluster.pk}/operations").json()["items"][0]
     filled = {"{cluster_id}": str(cluster.pk), "{operation_id}": operation["id"], "{backup_id}": str(verified.pk)}

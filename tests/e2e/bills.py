@@ -6,15 +6,14 @@ from pypdf import PdfReader
 
 # The plan's allowances cover so short a life, so an adjustment makes something due.
 INVOICE_NOW = """
-from billing.models import BillingAccount, Resource, Seller
+from billing.models import BillingAccount, Resource
 from billing.pricing.periods import Period
 from billing.services import corrections, drafts, invoices, numbers
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 
-now, organization_id = database_now(), Resource.objects.get().organization_id
+now, organization_id = database_now(), Resource.objects.get(pk=cluster_id).organization_id
 address = {"street": "Kai 1", "postcode": "20457", "city": "Hamburg", "country": "DE"}
-Seller.objects.create(legal_name="Engines GmbH", vat_id="DE136695976", **address)
 BillingAccount.objects.create(organization_id=organization_id, currency="EUR", legal_name="Acorn", **address)
 corrections.add_adjustment(actor=SYSTEM, organization_id=organization_id, amount=100, reason="Support", now=now)
 with numbers.lock_invoices():
@@ -23,11 +22,11 @@ with numbers.lock_invoices():
 """
 
 
-def download_bills(stack, customer):
+def download_bills(stack, customer, cluster_id):
     """Return the usage, its exports and the invoice, each with its name. The PDF is returned as its text."""
     usage = customer.api("GET", "/billing/usage")
     assert usage["resources"][0]["quantities"]["instances"] > 0
-    stack.manage("system", "shell", "-c", INVOICE_NOW)
+    stack.manage("system", "shell", "-c", f"cluster_id = {cluster_id!r}{INVOICE_NOW}")
     (invoice,) = customer.api("GET", "/billing/invoices")["items"]
     address = f"invoices/{invoice['id']}"
     paths = ("usage", "usage/export.csv", "usage/focus.csv", address, f"{address}/xml", f"{address}/pdf")

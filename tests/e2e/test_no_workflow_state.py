@@ -144,6 +144,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         assert [name for name in shown if canaries[name] not in answers] == []
         view.export()
         view.repair()
+        view.alert()
         as_of = mark_time()
         with stack.without("worker", "clock", "watch"):
             kill_engine(stack, cluster_id)
@@ -165,7 +166,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         for path in ("", "/operations", "/credentials", "/backups"):
             customer.api("GET", f"/clusters/{cluster_id}{path}")
         stack.manage("system", "reconcile", cluster_id, "--dry-run")
-        bills = download_bills(stack, customer)
+        bills = download_bills(stack, customer, cluster_id)
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
     assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"

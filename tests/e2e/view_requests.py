@@ -15,6 +15,8 @@ CONSOLE_PAGES = (
     "exports",
     "exports/new",
     "find?q={instance_key}",
+    "find?q={process_id}",
+    "decoder?instance={instance_key}",
     "processes",
     "processes/{process_id}?variable=order.customer%3D{variable}",
     "instances?process={process_id}&variable=%3D{request_text}",
@@ -44,6 +46,9 @@ QUESTIONS = (
     "messages?name={message_name}",
     "repairs",
     "exports",
+    "alerts",
+    "webhooks",
+    "deliveries",
 )
 REFUSED = {
     "processes/{request_text}": 404,
@@ -96,6 +101,21 @@ class ViewRequests:
         self._expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self._expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._expect(200, "POST", "rebuild")
+
+    def alert(self):
+        """Create a webhook at an address that the view refuses to connect to, then test, replay and remove it."""
+        text = self._names["request_text"]
+        body = {
+            "url": f"https://localhost:{free_port()}/{text}",
+            "name": text,
+            "processes": [self._names["process_id"]],
+        }
+        webhook = f"webhooks/{self._expect(201, 'POST', 'webhooks', body).json()['id']}"
+        delivery = f"deliveries/{self._expect(200, 'POST', f'{webhook}/test').json()['id']}"
+        wait_for(lambda: self._expect(200, "GET", delivery).json()["error"] or None, seconds=60, what="The delivery")
+        self._expect(200, "POST", f"{delivery}/replay")
+        assert text in self._customer.page(self._address("alerts"))
+        self._expect(204, "DELETE", webhook)
 
     def export(self):
         """Set up exports to an address that the view refuses to connect to, wait for their errors, and remove them."""

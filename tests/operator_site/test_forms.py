@@ -45,8 +45,9 @@ def test_enter_saves_on_every_editable_page(site, cluster, since):
     default_buttons = {}
     for model, model_admin in admin.site._registry.items():
         views = {"add": ()} if model_admin.has_add_permission(request) else {}
-        if model_admin.has_change_permission(request):
-            views["change"] = (model_admin.get_queryset(request).first().pk,)
+        for row in model_admin.get_queryset(request):
+            if model_admin.has_change_permission(request, row):
+                views["change"] = (row.pk,)
         for view, args in views.items():
             name = f"{model._meta.app_label}_{model._meta.model_name}_{view}"
             default_buttons[name] = Forms(page(site, name, *args)).buttons[f"{model._meta.model_name}_form"][0]

@@ -51,7 +51,7 @@ def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: C
         assert row is not None, f"the test has no {label}"
         assert str(row.pk) in listed or str(row) in listed, label
         shown = listed + page(site, f"{label}_change", row.pk)
-        shown += page(site, f"{label}_add") if getattr(page_admin, "may_add", False) else ""
+        shown += page(site, f"{label}_add") if page_admin.has_add_permission(request) else ""
         assert not re.findall(r"\w+ object \(|object at 0x|icon-no\.svg|<cluster id>", shown), label
 
 

@@ -10,6 +10,8 @@ from tests.console.pages import page, text_of
 
 pytestmark = pytest.mark.django_db
 
+POLLS = 'id="live" data-poll'
+
 
 def post(client, name):
     return client.post(page(name), follow=True).content.decode()
@@ -33,7 +35,7 @@ def test_a_member_is_sent_to_stripe_for_a_card(stripe, alice, browser, settings)
     assert response.headers["Content-Security-Policy"] == POLICY
     *_, (_, _, session) = stripe.requests
     assert (session["mode"], session["customer"]) == ("setup", Payer.objects.get().customer_id)
-    assert "data-poll" in text_of(client, session["success_url"].removeprefix(settings.PUBLIC_URL))
+    assert POLLS in text_of(client, session["success_url"].removeprefix(settings.PUBLIC_URL))
     assert AuditEvent.objects.get(action="card.setup_started").actor_id == str(alice.user.pk)
 
 
@@ -50,9 +52,9 @@ def test_paying_now(stripe, alice, browser):
     add_card(stripe, alice, DECLINES)
     run_clock()
     text = text_of(client, page("billing_payment"))
-    assert ("The card was declined." in text, "Pay now" in text, "data-poll" in text) == (True, True, False)
+    assert ("The card was declined." in text, "Pay now" in text, POLLS in text) == (True, True, False)
 
-    assert "data-poll" in post(client, "billing_pay")
+    assert POLLS in post(client, "billing_pay")
     assert AuditEvent.objects.get(action="payment.requested").actor_id == str(alice.user.pk)
 
 
