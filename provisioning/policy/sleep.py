@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
@@ -24,6 +24,12 @@ class Sleep:
 def needs_confirmation(stage: str, *, is_protected: bool) -> bool:
     """Return whether only a person's confirmation can make such a cluster sleep."""
     return stage != Stage.DEV or is_protected
+
+
+def voids_confirmation(changes: Mapping[str, Sequence[object]]) -> bool:
+    """Return whether an update makes a cluster production or protected. Nobody has confirmed its calendar for that."""
+    after = {name: values[-1] for name, values in changes.items()}
+    return after.get("stage") == Stage.PROD or after.get("is_protected") is True
 
 
 def choose_sleep(

@@ -33,6 +33,7 @@ from provisioning.errors import (
 )
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy import Change, Control
+from provisioning.policy.sleep import voids_confirmation
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services import drills, former_validation, orphans
 from provisioning.services.backups import delete_backup, purge_backups, request_backup
@@ -66,6 +67,7 @@ from provisioning.services.validation import (
     validate_update,
 )
 from provisioning.situation import Situation
+from provisioning.sleep_models import SleepCalendar
 from provisioning.spec import ClusterRequest, is_managed
 from provisioning.sql import insert
 from tenants import audit
@@ -198,6 +200,7 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
     return _record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
 
 
+@transaction.atomic
 def update_cluster(
     *,
     actor: Actor,
@@ -221,7 +224,10 @@ def update_cluster(
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
     validator = validate_update(actor, name, stage, is_protected, schedule, archive_days)
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
-    return _apply_change(actor, cluster_id, expected_generation, change, validator)
+    operation = _apply_change(actor, cluster_id, expected_generation, change, validator)
+    if voids_confirmation(operation.changes):
+        SleepCalendar.objects.for_organization(actor.organization).filter(cluster=cluster_id).update(confirmed_by="")
+    return operation
 
 
 def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:

@@ -133,6 +133,19 @@ def test_other_clusters_sleep_only_with_a_confirmation(alice, cluster, change):
     assert runs_at(cluster, MORNING + DAY)
 
 
+@pytest.mark.parametrize("change", [{"stage": "prod"}, {"is_protected": True}])
+def test_a_confirmation_for_a_test_cluster_does_not_cover_what_it_becomes(alice, cluster, change):
+    services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, stage="test")
+    make_calendar(alice, cluster, now=NOON, is_confirmed=True)
+
+    services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, **change)
+
+    assert runs_at(cluster, EVENING)
+    make_calendar(alice, cluster, now=EVENING, is_confirmed=True)
+    services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="renamed", **change)
+    assert not runs_at(cluster, EVENING)
+
+
 def test_a_stale_database_suspends_nothing(alice, cluster):
     make_budget(alice, "1 forecast suspend", amount=1, is_armed=True, now=database_now())
     Installation.objects.update_or_create(defaults={"stale_since": Now()})
