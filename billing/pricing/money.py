@@ -12,6 +12,14 @@ from iso4217 import Currency
 
 from common.errors import InvalidRequest
 
+_GROUP_DIGITS = 3
+# Plain digits, thousands with one kind of separator, or India's groups, as in 12,34,567.
+_WHOLE = (
+    r"[0-9]{1,15}"
+    r"|[1-9][0-9]{0,2}(?P<group>[,. '’])(?:[0-9]{3}(?P=group)){0,3}[0-9]{3}"
+    r"|[1-9][0-9]?,(?:[0-9]{2},){1,5}[0-9]{3}(?!,)"
+)
+
 
 def is_currency(code: str) -> bool:
     """Return whether ISO 4217 has money with this code. It also lists metals and test codes, without a minor unit."""
@@ -37,16 +45,26 @@ def format_money(amount: int, currency: str) -> str:
 
 def parse_money(text: str, currency: str) -> int:
     """Read an amount without a sign as people type it, such as `€1,234.50` or `1 234,5`. Raises `InvalidRequest`."""
-    decimals = count_decimals(currency)
-    plain = re.sub(rf"(?i)[\s'’]|{currency}|{re.escape(get_currency_symbol(currency, 'en'))}", "", text)
-    # A single point before three digits could mean either, so it never separates thousands.
-    for thousands, point in ((",", "."), (".", ",")):
-        grouped = rf"[1-9][0-9]{{0,2}}(?:[{thousands}][0-9]{{3}}){{1,4}}"
-        match = re.fullmatch(rf"([0-9]{{1,15}}|{grouped})(?:[{point}]([0-9]+))?", plain)
-        is_ambiguous = thousands == "." and re.fullmatch(r"[0-9]+\.[0-9]{3}", plain)
-        if match and len(match[2] or "") <= decimals and not is_ambiguous:
-            return int(match[1].replace(thousands, "") + (match[2] or "").ljust(decimals, "0"))
-    raise InvalidRequest(f"Enter an amount without a sign, such as {to_decimal(123450, currency)}.")
+    decimals, number = count_decimals(currency), _strip_currency(text, currency)
+    fraction = rf"(?:(?P<point>[.,])(?P<minor>[0-9]{{1,{decimals}}}))?" if decimals else ""
+    found = re.fullmatch(f"(?P<whole>{_WHOLE})?{fraction}", number)
+    parts = found.groupdict("") if found and number else {}
+    if not parts or parts["group"] == parts.get("point") != "" or _is_ambiguous(number, decimals):
+        raise InvalidRequest(f"Enter an amount without a sign, such as {to_decimal(123450, currency)}.")
+    return int(re.sub("[^0-9]", "", parts["whole"]) + parts.get("minor", "").ljust(decimals, "0"))
+
+
+def _strip_currency(text: str, currency: str) -> str:
+    """Remove the code or symbol only at either end, because `1€50` is not 150."""
+    typed, symbol = (" ".join(part.split()) for part in (text, get_currency_symbol(currency, "en")))
+    name = f"(?:{currency}|{re.escape(symbol)})"
+    return re.sub(f"(?i)^{name} ?| ?{name}$", "", typed)
+
+
+def _is_ambiguous(number: str, decimals: int) -> bool:
+    """Return whether its only separator could also mean the opposite of what it means in English."""
+    separator = "," if decimals >= _GROUP_DIGITS else r"\."
+    return re.fullmatch(f"[1-9][0-9]{{0,2}}{separator}[0-9]{{3}}", number) is not None
 
 
 def round_amount(exact: Fraction) -> int:
