@@ -16,6 +16,7 @@ from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
 
+_LOCK = "hashtext('flowplane.invoices')"
 _PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
 _SET_WHEN_ISSUED = ("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax")
 
@@ -25,8 +26,15 @@ def lock_invoices() -> Iterator[None]:
     """Run the block in a transaction, as the only writer of invoices. A process that dies releases the lock."""
     with transaction.atomic():
         with connection.cursor() as cursor:
-            cursor.execute("SELECT pg_advisory_xact_lock(hashtext('flowplane.invoices'))")
+            cursor.execute(f"SELECT pg_advisory_xact_lock({_LOCK})")
         yield
+
+
+def try_lock_invoices() -> bool:
+    """Take the lock of `lock_invoices` for the current transaction if it is free, and return whether it was."""
+    with connection.cursor() as cursor:
+        cursor.execute(f"SELECT pg_try_advisory_xact_lock({_LOCK})")
+        return bool(cursor.fetchone()[0])
 
 
 def format_number(kind: InvoiceKind, counter: int) -> str:

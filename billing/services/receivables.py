@@ -7,12 +7,14 @@ from datetime import UTC, datetime, time, timedelta
 from typing import Any
 from uuid import UUID
 
+from django.db import transaction
+
 from billing.enums import PaymentMethod
 from billing.models import BillingAccount, Invoice, Payer, Payment, Receivable
 from billing.providers import has_provider, load_provider
 from billing.selectors.balances import query_balances
 from billing.selectors.charges import has_pending_charge
-from billing.services.numbers import lock_invoices
+from billing.services.numbers import try_lock_invoices
 from billing.services.payments import TOO_SMALL, build_payment, describe_payment
 from tenants import audit
 from tenants.actor import SYSTEM
@@ -25,7 +27,10 @@ def take_in_invoices(*, now: datetime) -> int:
     new = Invoice.objects.exclude(number="").filter(receivable=None)
     if not new.exists():
         return 0
-    with lock_invoices():
+    with transaction.atomic():
+        # The clock process calls this between its other tasks, which must not wait for an invoice run.
+        if not try_lock_invoices():
+            return 0
         documents = list(new[:BATCH])
         Receivable.objects.bulk_create(map(_build_receivable, documents))
         organization_ids = {document.organization_id for document in documents}

@@ -10,7 +10,10 @@ from stripe import RequestsClient
 
 from billing.models import Payer, Payment
 from billing.services.collection import LEASE
+from billing.services.numbers import lock_invoices
+from billing.services.receivables import take_in_invoices
 from tenants.auth import ORGANIZATION_KEY
+from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.payments.steps import APRIL, PAYS, issue, list_taken, run_clock
 from tests.factories import make_organization, make_person
@@ -74,3 +77,19 @@ def test_clocks_that_all_work_on_one_organization_charge_each_invoice_once(strip
     assert sorted(list_taken(stripe)) == sorted(invoice.total for invoice in invoices)
     assert list(Payment.objects.values_list("outcome", flat=True)) == ["succeeded"] * 2
     assert set(open_transactions) == {False}
+
+
+def test_a_clock_does_not_wait_for_an_invoice_run(owner):
+    issue(owner)
+
+    def take_in():
+        use_role("flowplane_system")
+        try:
+            return take_in_invoices(now=database_now())
+        finally:
+            connection.close()
+
+    with ThreadPoolExecutor(1) as pool:
+        with lock_invoices():
+            assert pool.submit(take_in).result(timeout=20) == 0
+        assert pool.submit(take_in).result() == 1
