@@ -63,10 +63,19 @@ def _describe(invoice: Invoice, payer: Payer | None, now: datetime) -> OpenInvoi
 
 def plan_next_attempt(invoice: Invoice, payer: Payer, now: datetime) -> datetime | None:
     """Return when the card is charged next for an unpaid invoice. A charge that has not failed is its last."""
-    charges = [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD and row.amount > 0]
+    charges = _list_charges(invoice)
     if not payer.card_id or any(row.outcome != PaymentOutcome.FAILED for row in charges):
         return None
     return find_next_attempt([row.created_at for row in charges], payer.requested_at, now)
+
+
+def was_charged(invoice: Invoice) -> bool:
+    """Return whether a charge for this invoice has succeeded. A refund at the provider may have opened it again."""
+    return any(row.outcome == PaymentOutcome.SUCCEEDED for row in _list_charges(invoice))
+
+
+def _list_charges(invoice: Invoice) -> list[Payment]:
+    return [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD and row.amount > 0]
 
 
 def has_pending_charge(invoice: Invoice) -> bool:

@@ -12,7 +12,7 @@ from django.db.models.functions import Least, Now
 from billing.models import Payer
 from billing.providers import load_provider
 from billing.providers.base import Card
-from billing.selectors.charges import load_payment_overview
+from billing.selectors.charges import load_payment_overview, was_charged
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
@@ -57,6 +57,8 @@ def request_payment(*, actor: Actor) -> None:
     overview = load_payment_overview(actor)
     if not overview.open_invoices:
         raise Conflict("No invoice is open, so there is nothing to pay.")
+    if all(was_charged(invoice.row) for invoice in overview.open_invoices):
+        raise Conflict("A card is charged only once for an invoice. Ask an operator how to pay what is left.")
     if not overview.card:
         raise Conflict("This organization has no card. Add one, and the open invoices are charged to it.")
     payers = Payer.objects.for_organization(actor.organization)

@@ -118,6 +118,8 @@ def test_a_refund_made_at_stripe_is_neither_repeated_nor_charged_again(stripe, a
     run_clock(2 * DAY)
     assert (list_taken(stripe), list_refunded(stripe)) == ([invoice.total], [900])
     assert state_of(invoice) == ("Overdue", 700)
+    with pytest.raises(Conflict, match="charged only once"):
+        cards.request_payment(actor=alice.actor)
 
 
 def test_a_refused_refund_is_left_to_an_operator(stripe, alice):
