@@ -154,7 +154,7 @@ ROLE_DESCRIPTIONS = {
     Role.OWNER: "Full access, including transferring ownership. Each organization has exactly one owner.",
     Role.ADMIN: "Full access, except transferring ownership.",
     Role.DEVELOPER: "Manages clusters and their credentials. Cannot delete clusters or manage members.",
-    Role.BILLING: "Read-only access to the plan and its limits, clusters and members. Cannot view credentials.",
+    Role.BILLING: "Sees usage, invoices, clusters and members. Manages payment, billing details and the budget.",
     Role.VIEWER: "Read-only access to clusters, credentials and members.",
 }
 
