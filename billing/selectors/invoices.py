@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import date
 from uuid import UUID
 
 from django.db.models import QuerySet, Sum
@@ -17,6 +18,12 @@ def list_invoices(actor: Actor) -> list[Invoice]:
     """Return them all, the latest month first. Credit notes follow their invoice."""
     actor.require(Permission.BILLING_READ)
     return list(_select_own(actor).order_by("-month", "created_at", "number"))
+
+
+def list_issued_since(actor: Actor, day: date) -> list[Invoice]:
+    """Return those that became final on this day or later, the newest first."""
+    actor.require(Permission.BILLING_READ)
+    return list(_select_own(actor).filter(issued_on__gte=day).order_by("-issued_on", "-created_at"))
 
 
 def page_invoices(actor: Actor, page: Page) -> Slice[Invoice]:

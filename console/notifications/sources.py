@@ -10,7 +10,8 @@ from django.utils import timezone
 from django.utils.timesince import timeuntil
 
 from console.labels import operation_title
-from console.notifications.notification import Notification, Source
+from console.notifications import billing
+from console.notifications.notification import SHOWN_FOR, Notification, Source
 from provisioning import selectors
 from provisioning.enums import BackupState
 from provisioning.selectors import OperationDetail, notices
@@ -19,7 +20,6 @@ from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
 
-SHOWN_FOR = timedelta(days=7)
 EXPIRY_WARNING = timedelta(days=14)
 
 
@@ -90,6 +90,9 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_completed_operations, Permission.CLUSTERS_READ),
     (_failed_backups, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),
+    (billing.arrears, Permission.ORGANIZATION_READ),
+    (billing.fired_thresholds, Permission.BILLING_READ),
+    (billing.new_invoices, Permission.BILLING_READ),
 )
 
 

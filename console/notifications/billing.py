@@ -1,0 +1,50 @@
+"""The notifications about money."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from django.urls import reverse
+from django.utils import timezone
+
+from billing.pricing.money import format_money
+from billing.selectors.arrears import load_arrears_notice
+from billing.selectors.budgets import find_budget, list_open_questions
+from billing.selectors.invoices import list_issued_since
+from console.navigation import organization_url
+from console.notifications.notification import SHOWN_FOR, Notification
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+def fired_thresholds(actor: Actor) -> Iterator[Notification]:
+    """Name the thresholds that have fired this month. One that asks lasts until it has its answer."""
+    if (budget := find_budget(actor)) is None:
+        return
+    now = timezone.now()
+    questions = list_open_questions(budget, now)
+    for row in budget.thresholds.all():
+        key, detail = f"threshold/{row.pk}/{row.fired_at}", f"{row.rule.condition} of {budget.rules.formatted_amount}"
+        if row in questions:
+            url = organization_url(actor, "budget_question")
+            yield Notification(key, "The budget asks which clusters to suspend", "waits", url, detail)
+        elif fired_at := row.find_firing(now):
+            url = organization_url(actor, "budget")
+            yield Notification(key, "The budget has reached a threshold", "waits", url, detail, fired_at)
+
+
+def new_invoices(actor: Actor) -> Iterator[Notification]:
+    """Name the invoices and credit notes of the last days. They have only a day of issue, and no time."""
+    for row in list_issued_since(actor, (timezone.now() - SHOWN_FOR).date()):
+        title, url = f"{row.get_kind_display()} {row.number} was issued", reverse("console:invoice", args=[row.pk])
+        detail = f"{format_money(row.total, row.currency)} for {row.month:%B %Y}"
+        yield Notification(f"invoice/{row.pk}", title, "done", url, detail)
+
+
+def arrears(actor: Actor) -> Iterator[Notification]:
+    """Say what every page says to every member. Only those who may open the page *Payment* get its link."""
+    if notice := load_arrears_notice(actor.organization):
+        url = organization_url(actor, "billing_payment") if Permission.BILLING_READ in actor.permissions else ""
+        mark, verb = ("stops", "cannot") if notice.is_restricted else ("waits", "will not be able to")
+        detail = f"This organization {verb} create clusters until it is paid. Existing clusters keep working."
+        yield Notification(f"arrears/{notice.restricted_from}/{mark}", "An invoice is overdue", mark, url, detail)
