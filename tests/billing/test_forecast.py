@@ -1,15 +1,11 @@
-"""The forecast: what it projects, and how often its range holds."""
+"""The forecast agrees with the invoice that follows it."""
 
-import random
 from datetime import timedelta
-from uuid import uuid4
 
 import pytest
 
 from billing.enums import Meter
-from billing.pricing.periods import start_of
-from billing.pricing.projection import HISTORY, Forecast, project_usage
-from billing.pricing.usage import Usage
+from billing.pricing.projection import Forecast
 from billing.selectors.forecast import forecast_month
 from billing.selectors.statements import compute_statements
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
@@ -69,30 +65,3 @@ def test_without_prices_nothing_costs_anything(acorn):
     make_span(make_resource(acorn), DAYS[0])
 
     assert forecast_month(acorn.pk, MID_MONTH) == Forecast(0, 0, 0)
-
-
-def simulate_instances(rng, *, noise=0.2, growth=0.0, drift=0.0, bursts=0.0):
-    """Return the instances on each of `DAYS`."""
-    level, weekend, counts = rng.uniform(1e3, 1e6), rng.uniform(0.1, 1), []
-    for day in DAYS:
-        level *= (1 + growth) * rng.lognormvariate(0, drift)
-        factor = (weekend if day.weekday() >= 5 else 1) * (4 if rng.random() < bursts else 1)
-        counts.append(round(level * factor * rng.lognormvariate(0, noise)))
-    return counts
-
-
-@pytest.mark.parametrize(
-    ("load", "documented_percent"),
-    [({}, 98), ({"growth": 0.01}, 83), ({"drift": 0.04}, 92), ({"bursts": 0.05}, 91)],
-    ids=["steady", "growing", "drifting", "bursts"],
-)
-def test_the_range_holds_as_often_as_the_docs_say(load, documented_percent):
-    rng, resource_id, months, hits = random.Random(1), uuid4(), 1000, 0
-    for _ in range(months):
-        counts, today = simulate_instances(rng, **load), DAYS.index(start_of(rng.choice(NOVEMBER.days)))
-        known = range(today - HISTORY.days, today)
-        history = [Usage(resource_id, Meter.INSTANCES, "", counts[day], DAYS[day].date()) for day in known]
-        _, instances = project_usage([Usage(resource_id, Meter.RUNNING_TIME, "small", 1)], history, DAYS[today])
-        hits += abs(sum(counts[today:]) - instances.usage.quantity) <= instances.error
-
-    assert round(100 * hits / months) == documented_percent

@@ -14,17 +14,13 @@ from billing.enums import ChargeKind, Meter
 from billing.pricing.descriptions import describe_charge
 from billing.pricing.money import format_money
 from billing.pricing.periods import Period
-from billing.pricing.rating import PriceList, RedeemedCoupon, Terms, Tier, rate
+from billing.pricing.rating import RedeemedCoupon, Tier, rate
 from billing.pricing.usage import UNITS, Usage
+from tests.billing.pricing.terms import whole
 from tests.billing.rows import NOVEMBER
 
 ORDERS = UUID(int=1)
 SECOND = timedelta(seconds=1)
-HOURLY = {(Meter.RUNNING_TIME, ""): (Tier(0, 100),)}
-
-
-def whole(period, tiers=HOURLY, **book):
-    return Terms(period.since, period.until, "Team", PriceList(UUID(int=0), "Team", tiers, **book))
 
 
 def hours(count):
