@@ -113,14 +113,15 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
             p["name"]: p["schema"] for p in operations.get("get", {}).get("parameters", ()) if p["in"] == "query"
         }
         # An engine applies the filters of its view: see tests/provisioning/api/test_view.py.
-        if "limit" not in schemas or "/view/" in path or not schemas.keys() - {"limit", "cursor"}:
+        if "limit" not in schemas or "/view/" in path:
             continue
         address = path.format(**resources.ids)
         items = client.get(address).json()["items"]
         for name in schemas.keys() - {"limit", "cursor"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
-            other = next(word for word in schemas[name].get("enum", ["no@example.com"]) if word != values[0])
-            for filter_value in (values[0], other):
+            present = next(filter(None, values))
+            other = next(word for word in schemas[name].get("enum", ["no@example.com"]) if word != present)
+            for filter_value in (present, other):
                 expected = [item["id"] for item, value in zip(items, values, strict=True) if value == filter_value]
                 assert [item["id"] for item in client.get(address, {name: filter_value}).json()["items"]] == expected, (
                     name

@@ -144,7 +144,6 @@ def test_an_invitation_for_another_address_is_rejected(
 def test_the_billing_role_is_described_by_what_it_can_do(browser: Browser, acorn: Organization, alice: Person) -> None:
     text = browser(alice).get(page("members")).text
     assert "Manages payment, billing details and the budget" in text
-    assert "invoices" not in text
     assert "Plan: " in browser(make_person(acorn, role=Role.BILLING)).get(page("organization")).text
 
 

@@ -1,4 +1,4 @@
-"""What the bell and an invoice's mail say, and the way back from the pages that they link to."""
+"""What the bell and an invoice's mail say, and the link back from the pages that they link to."""
 
 import re
 
