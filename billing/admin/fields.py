@@ -6,7 +6,7 @@ from typing import Any
 
 from django import forms
 
-from billing.pricing.money import is_currency, parse_money, to_decimal
+from billing.pricing.money import AMOUNT_LIMIT, format_money, is_currency, parse_money, to_decimal
 from common.errors import InvalidRequest
 
 
@@ -24,9 +24,10 @@ class CurrencyField(forms.CharField):
 class AmountField(forms.Field):
     """Shows and reads major units, and holds minor units. An optional amount that is left empty is zero."""
 
-    def __init__(self, currency: str, **options: Any) -> None:
+    def __init__(self, currency: str, *, limit: int = AMOUNT_LIMIT, **options: Any) -> None:
         super().__init__(**options)
         self.currency = currency.strip().upper()
+        self.limit = limit
 
     def prepare_value(self, value: Any) -> Any:
         """Return a stored amount in major units, and typed text as it is."""
@@ -41,9 +42,13 @@ class AmountField(forms.Field):
         if not is_currency(self.currency):
             raise forms.ValidationError("An amount needs a currency.")
         try:
-            return parse_money(text, self.currency)
+            amount = parse_money(text, self.currency)
         except InvalidRequest as error:
             raise forms.ValidationError(error.message) from error
+        if amount >= self.limit:
+            limit = format_money(self.limit, self.currency)
+            raise forms.ValidationError(f"This amount is too large. Enter less than {limit}.")
+        return amount
 
     def has_changed(self, initial: Any, data: Any) -> bool:
         """Compare amounts, so that `5` and `5.00` are the same."""

@@ -12,6 +12,9 @@ from iso4217 import Currency
 
 from common.errors import InvalidRequest
 
+# Both are far above any real amount. What is charged at such a price, and its sums, still fit a bigint.
+AMOUNT_LIMIT, PRICE_LIMIT = 10**12, 10**9
+
 _GROUP_DIGITS = 3
 # Plain digits, thousands with one kind of separator, or India's groups, as in 12,34,567.
 _WHOLE = (

@@ -9,7 +9,7 @@ from billing.enums import ChargeKind, InvoiceKind
 from billing.errors import InvoiceFinal
 from billing.models import Adjustment, Invoice, InvoiceLine
 from billing.models.invoices import MAX_REASON_LENGTH
-from billing.pricing.money import format_money
+from billing.pricing.money import AMOUNT_LIMIT, format_money
 from billing.selectors.adjustments import find_month_to_adjust
 from billing.selectors.invoices import sum_credit_notes
 from billing.services.drafts import write_drafts
@@ -20,8 +20,6 @@ from tenants import audit
 from tenants.actor import Actor
 
 MAX_EXTENSION_DAYS = 31
-# Far above any real correction, and far below what a sum of lines can store.
-MAX_ADJUSTMENT = 10**12
 
 
 @lock_invoices()
@@ -54,7 +52,7 @@ def finalize_early(*, actor: Actor, invoice_id: UUID, now: datetime) -> None:
 
 def check_adjustment(*, amount: int, reason: str) -> None:
     """Raise `InvalidRequest` if `add_adjustment` would refuse these values."""
-    if not 0 < abs(amount) < MAX_ADJUSTMENT:
+    if not 0 < abs(amount) < AMOUNT_LIMIT:
         raise InvalidRequest("This amount is zero or too large. Check its digits.", field="amount")
     _clean_reason(reason)
 

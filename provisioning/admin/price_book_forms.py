@@ -9,6 +9,7 @@ from django.conf import settings
 
 from billing.admin.fields import AmountField, CurrencyField
 from billing.models import PriceBook
+from billing.pricing.money import PRICE_LIMIT
 from provisioning.models import Size
 from tenants.admin.base import ChangeForm
 
@@ -50,7 +51,7 @@ class PriceForm(ChangeForm):
         super().__init__(*args, **options)
         sizes = [("", "Any"), *Size.objects.order_by("name").values_list("slug", "name")]
         self.fields["size"] = forms.ChoiceField(choices=sizes, required=False)
-        self.fields["price"] = AmountField(_currency_of(book, self))
+        self.fields["price"] = AmountField(_currency_of(book, self), limit=PRICE_LIMIT)
 
 
 class PriceFormSet(InlineFormSet):

@@ -28,6 +28,7 @@ def test_an_operator_creates_a_coupon_and_changes_only_its_limits(site):
     good = {"code": "ten-euros", "percent_off": "", "amount_off": "10,50", "currency": "eur", "months": 3}
     for bad in ({"code": "short"}, {"currency": ""}, {"amount_off": ""}, {"percent_off": 5}, {"months": 0}):
         assert add(site, Coupon, **good | bad), bad
+    assert "too large" in str(add(site, Coupon, **good | {"amount_off": "9" * 15}))
     assert not add(site, Coupon, **good)
     assert add(site, Coupon, **good).keys() == {"code"}
     no_rows = {"redemptions-TOTAL_FORMS": 0, "redemptions-INITIAL_FORMS": 0}

@@ -80,6 +80,8 @@ def test_a_bad_draft_is_refused_with_a_sentence(site):
         ([{"price": "0.005"}], {}, "Enter an amount"),
         ([{"price": "-1"}], {}, "Enter an amount"),
         ([{"price": "9" * 30}], {}, "Enter an amount"),
+        ([{"price": "10,000,000"}], {}, "Enter less than €10,000,000.00."),
+        ([], {"monthly_fee": "9" * 15}, "Enter less than €10,000,000,000.00."),
         ([{"per": 0}], {}, "greater than or equal to 1"),
         ([{"size": "smal"}], {}, "Select a valid choice"),
         ([{"meter": "storage"}], {}, "Only running time has a price by size."),
