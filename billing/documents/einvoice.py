@@ -5,7 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from billing.documents.download import XML, Download
-from billing.documents.wording import TAX_NOTES, describe_rule, describe_shares, find_days, name_file
+from billing.documents.wording import (
+    TAX_NOTES,
+    describe_payment_terms,
+    describe_rule,
+    describe_shares,
+    find_days,
+    name_file,
+)
 from billing.enums import InvoiceKind, Meter, TaxCategory
 from billing.errors import NoElectronicInvoice
 from billing.models import Invoice, InvoiceLine
@@ -19,7 +26,8 @@ _Terms = dict[str, Any]
 _MAX_DECIMALS = 2
 _TYPE_CODES = {InvoiceKind.INVOICE: "380", InvoiceKind.CREDIT_NOTE: "381"}
 _EXEMPTION_CODES = {TaxCategory.REVERSE_CHARGE: "VATEX-EU-AE", TaxCategory.OUT_OF_SCOPE: "VATEX-EU-O"}
-_BANK_TRANSFER = "30"
+# The code for a bank transfer would let a buyer's software pay what a card or an allocation settles.
+_UNDEFINED_MEANS = "1"
 # UN/ECE recommendation 20 has no code for a GiB-hour, so the line's description names that unit.
 _HOUR, _PIECE = "HUR", "C62"
 # Kosovo has no code in ISO 3166.
@@ -107,7 +115,8 @@ def _describe_payment(invoice: Invoice, seller: Party) -> _Terms:
     if credited := invoice.credits:
         preceding = {"BT-25": credited.number, "BT-26": credited.issued_on}
         return {"BG-3": [preceding], "BT-20": f"This credit note reduces invoice {credited.number}."}
-    transfer = {"BT-81": _BANK_TRANSFER, "BT-84": seller.iban} if seller.iban else {}
+    terms = describe_payment_terms(invoice)
+    transfer = {"BT-20": terms, "BT-81": _UNDEFINED_MEANS, "BT-84": seller.iban} if terms else {}
     return {"BT-9": invoice.due_on, "BT-83": invoice.number, **transfer}
 
 

@@ -15,7 +15,14 @@ from stdnum import iban
 from billing.documents import pdf_writer
 from billing.documents.download import PDF, Download
 from billing.documents.einvoice import explain_missing_xml, write_xml
-from billing.documents.wording import TAX_NOTES, describe_rule, describe_shares, find_days, name_file
+from billing.documents.wording import (
+    TAX_NOTES,
+    describe_payment_terms,
+    describe_rule,
+    describe_shares,
+    find_days,
+    name_file,
+)
 from billing.enums import Meter, TaxCategory
 from billing.errors import PdfUnavailable
 from billing.models import Invoice, InvoiceLine
@@ -74,6 +81,7 @@ def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
         "price_books": sorted({line.price_book for line in lines} - {""}),
         "tax_rule": TaxRule(category, invoice.tax_percent) if category is TaxCategory.STANDARD else None,
         "tax_note": TAX_NOTES[category],
+        "payment_terms": describe_payment_terms(invoice),
         "iban": iban.format(seller.iban),
         **{name: format_money(amount, invoice.currency) for name, amount in amounts.items()},
     }

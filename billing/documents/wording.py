@@ -31,6 +31,16 @@ def name_file(invoice: Invoice, suffix: str) -> str:
     return f"{invoice.number or f'draft-{invoice.period}'}.{suffix}"
 
 
+def describe_payment_terms(invoice: Invoice) -> str:
+    """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
+    if not (invoice.due_on and invoice.total and invoice.seller["iban"]):
+        return ""
+    return (
+        "Transfer nothing if this invoice is charged to your card or allocated to a cost centre, as its mail tells "
+        f"you. Otherwise, pay by {invoice.due_on.day} {invoice.due_on:%B %Y}, with the reference {invoice.number}."
+    )
+
+
 def find_days(line: InvoiceLine) -> tuple[date, date]:
     """Return the first and the last day that a line covers."""
     return line.since.astimezone(UTC).date(), (line.until.astimezone(UTC) - timedelta(seconds=1)).date()

@@ -126,6 +126,13 @@ def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, b
     text = read_text(first.content)
     assert "1,522,000 instances €76.10" in text
     assert "€0.05 per 1,000 instances beyond 10,000 a month" in text
+    assert "Transfer nothing if this invoice is charged to your card" in text
+    xml = read_attachment(first.content)
+    assert b"Otherwise, pay by 18 December 2026" in xml
+    assert (find_texts(xml, "SpecifiedTradeSettlementPaymentMeans/{*}TypeCode"), find_texts(xml, "IBANID")) == (
+        ["1"],
+        [GERMAN_SELLER["iban"]],
+    )
     assert "payments 720 hours €50.40" in text
     assert f"Total in EUR {format_money(invoice.total, 'EUR')}" in text
 
