@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import UTC, date, datetime, time
 from functools import partial
 from typing import Any
@@ -19,6 +20,7 @@ from billing.enums import InvoiceKind
 from billing.models import Payment, Receivable
 from billing.pricing.money import format_money, parse_money
 from billing.selectors.balances import query_balances
+from billing.selectors.charges import is_card_refund_due
 from billing.services import arrears, payments
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of
@@ -85,7 +87,12 @@ class ReceivableAdmin(OperatorAdmin):
 
     def get_urls(self) -> list[URLPattern]:
         """Add the actions' URLs ahead of Django's catch-all object URL."""
-        views = {"transfer": self.record_transfer, "write-off": self.write_off, "more-time": self.grant_time}
+        views = {
+            "transfer": self.record_transfer,
+            "transfer-back": self.record_transfer_back,
+            "write-off": self.write_off,
+            "more-time": self.grant_time,
+        }
         return [
             path(f"<uuid:object_id>/{name}/", self.admin_site.admin_view(view), name=f"billing_receivable_{name}")
             for name, view in views.items()
@@ -104,35 +111,48 @@ class ReceivableAdmin(OperatorAdmin):
     @admin.display(description="actions")
     def next_steps(self, row: Any) -> str:
         """Link to what an operator can do now."""
-        actions = {"transfer": "Record a bank transfer", "write-off": "Write off"} if row.balance else {}
+        actions = {"transfer": "Record a bank transfer"}
+        is_refunding = is_card_refund_due(query_balances().get(pk=row.pk))
+        if row.balance < 0 and not is_refunding:
+            actions["transfer-back"] = "Record a transfer back"
+        if row.balance and not is_refunding:
+            actions["write-off"] = "Write off"
         if row.balance > 0 and row.warned_at:
             actions["more-time"] = "Grant more time"
         links = [
             link(reverse(f"admin:billing_receivable_{name}", args=[row.pk]), text) for name, text in actions.items()
         ]
-        links.append(link(list_of(Payment, q=row.invoice.number), "Show payments"))
+        text = "Show payments (the card is being refunded)" if is_refunding else "Show payments"
+        links.append(link(list_of(Payment, q=row.invoice.number), text))
         return format_html_join(" · ", "{}", zip(links, strict=True))
 
     def record_transfer(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
-        """Record money that went through a bank."""
+        """Record money that has arrived, whatever the balance is."""
+        advice = "Enter what has arrived. What exceeds the balance is a refund that is due."
+        return self._confirm_transfer(request, object_id, payments.record_transfer, "Record a bank transfer", advice)
+
+    def record_transfer_back(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Record a refund that went through a bank."""
+        service, advice = payments.record_transfer_back, "Enter what you have sent back."
+        return self._confirm_transfer(request, object_id, service, "Record a transfer back", advice)
+
+    def _confirm_transfer(
+        self, request: HttpRequest, object_id: UUID, service: Callable[..., None], title: str, advice: str
+    ) -> HttpResponse:
         row: Any = get_object_or_404(self.get_queryset(request), pk=object_id)
-        currency, sign = row.invoice.currency, -1 if row.balance < 0 else 1
+        currency = row.invoice.currency
 
         def record(amount: str, reference: str) -> None:
-            signed = sign * parse_money(amount, currency)
-            payments.record_transfer(actor=operator_of(request), invoice_id=row.pk, amount=signed, reference=reference)
+            minor_units = parse_money(amount, currency)
+            service(actor=operator_of(request), invoice_id=row.pk, amount=minor_units, reference=reference)
 
         owed = format_money(abs(row.balance), currency)
         return self.confirm(
             request,
             row,
             record,
-            title="Record a bank transfer",
-            explanation=(
-                f"{row.organization} is owed {owed}. Enter what you have sent back."
-                if sign < 0
-                else f"{row.organization} owes {owed}. Enter what has arrived."
-            ),
+            title=title,
+            explanation=f"{row.organization} {'is owed' if row.balance < 0 else 'owes'} {owed}. {advice}",
             success="The transfer was recorded.",
             form_class=BankTransferForm,
         )

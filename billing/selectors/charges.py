@@ -9,7 +9,7 @@ from typing import Any
 from billing.enums import PaymentMethod, PaymentOutcome
 from billing.models import BillingAccount, Invoice, Payer, Payment
 from billing.pricing.retries import find_next_attempt
-from billing.providers import has_provider
+from billing.providers import has_provider, load_provider
 from billing.selectors.balances import query_unpaid
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -75,12 +75,33 @@ def was_charged(invoice: Invoice) -> bool:
 
 
 def _list_charges(invoice: Invoice) -> list[Payment]:
-    return [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD and row.amount > 0]
+    return [row for row in _list_card_payments(invoice) if row.amount > 0]
+
+
+def _list_card_payments(invoice: Invoice) -> list[Payment]:
+    return [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD]
 
 
 def has_pending_charge(invoice: Invoice) -> bool:
     """Return whether the card may be paying this invoice right now."""
     return any(row.outcome == PaymentOutcome.PENDING for row in invoice.payments.all())
+
+
+def has_failed_refund(invoice: Invoice) -> bool:
+    """Return whether a refund to the card has failed. An operator then has to find another way."""
+    return any(row.amount < 0 and row.outcome == PaymentOutcome.FAILED for row in _list_card_payments(invoice))
+
+
+def is_card_refund_due(invoice: Any) -> bool:
+    """Return whether the clock process is to refund an invoice from `query_balances`.
+
+    This holds until the refund is stored, so also while the call to the provider is open or has timed out.
+    """
+    if invoice.balance >= 0 or not has_provider() or has_failed_refund(invoice):
+        return False
+    paid = sum(row.amount for row in _list_card_payments(invoice) if row.outcome == PaymentOutcome.SUCCEEDED)
+    amount = load_provider().round_down(min(-invoice.balance, paid), invoice.currency)
+    return amount > 0 and Payer.objects.for_organization(invoice.organization_id).exists()
 
 
 def list_payments(actor: Actor, page: Page) -> Slice[Payment]:

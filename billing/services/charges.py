@@ -3,6 +3,8 @@
 1. A charge is prepared, then stored as the invoice's only pending one, and only then confirmed. After a crash, the same
    charge is confirmed again, and the provider lets it succeed once. No idempotency key is involved.
 2. Before any of this, the provider's own list of charges is copied, because a restored database may lack some.
+
+A refund needs no pending row, because operators cannot settle an invoice while `is_card_refund_due` holds.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from billing.enums import PaymentMethod, PaymentOutcome
 from billing.models import Payer, Payment
 from billing.providers.base import AMOUNT_TOO_SMALL, CardPayment, PaymentProvider
 from billing.selectors.balances import query_balances
-from billing.selectors.charges import has_pending_charge, plan_next_attempt
+from billing.selectors.charges import has_failed_refund, has_pending_charge, plan_next_attempt
 from billing.services.numbers import lock_invoices
 from billing.services.payment_mails import queue_payment_mails
 from billing.services.payments import TOO_SMALL, build_payment, describe_payment
@@ -80,8 +82,7 @@ class InvoiceCollector:
             self._refund(charge, listed)
 
     def _refund(self, charge: Payment, earlier: Sequence[CardPayment]) -> None:
-        # After a failed refund, an operator has to find another way.
-        if any(row.amount < 0 for row in self._list_card_payments(PaymentOutcome.FAILED)):
+        if has_failed_refund(self._invoice):
             return
         currency, refundable = self._invoice.currency, charge.amount + sum(refund.amount for refund in earlier)
         amount = self._provider.round_down(min(-self._invoice.balance, refundable), currency)

@@ -8,11 +8,13 @@ from __future__ import annotations
 from typing import Any
 from uuid import UUID
 
+from django.db.models.functions import Now
+
 from billing.enums import PaymentMethod
-from billing.models import Invoice, Payment
-from billing.pricing.money import format_money
+from billing.models import Invoice, Payer, Payment
+from billing.pricing.money import AMOUNT_LIMIT, format_money
 from billing.selectors.balances import query_balances
-from billing.selectors.charges import has_pending_charge
+from billing.selectors.charges import has_pending_charge, is_card_refund_due
 from billing.services.numbers import lock_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
@@ -36,16 +38,26 @@ def describe_payment(payment: Payment) -> audit.Changes:
 
 @lock_invoices()
 def record_transfer(*, actor: Actor, invoice_id: UUID, amount: int, reference: str) -> None:
-    """Record a transfer to us, or with a negative amount one back. Raises `Conflict` or `InvalidRequest`.
+    """Record money that has arrived. What exceeds the balance is a refund that is due. Raises `InvalidRequest`."""
+    if not 0 < amount < AMOUNT_LIMIT:
+        raise InvalidRequest("This amount is zero or too large. Check its digits.", field="amount")
+    invoice = query_balances().get(pk=invoice_id)
+    _save_transfer(actor, invoice, amount, reference)
+    # If the card has paid too, the clock process refunds it.
+    Payer.objects.for_organization(invoice.organization_id).update(due_at=Now())
 
-    More than the balance may arrive. The rest is then a refund that is due.
-    """
+
+@lock_invoices()
+def record_transfer_back(*, actor: Actor, invoice_id: UUID, amount: int, reference: str) -> None:
+    """Record a refund that an operator has sent. Raises `Conflict` or `InvalidRequest`."""
     invoice = _get_unsettled(invoice_id)
-    if invoice.balance > 0 and amount <= 0:
-        raise InvalidRequest("Enter the amount that has arrived, which is more than 0.", field="amount")
-    if invoice.balance < 0 and not invoice.balance <= amount < 0:
-        owed = format_money(-invoice.balance, invoice.currency)
+    if not 0 < amount <= -invoice.balance:
+        owed = format_money(max(0, -invoice.balance), invoice.currency)
         raise InvalidRequest(f"The buyer is owed {owed}. Enter what was sent back, up to that.", field="amount")
+    _save_transfer(actor, invoice, -amount, reference)
+
+
+def _save_transfer(actor: Actor, invoice: Invoice, amount: int, reference: str) -> None:
     payment = build_payment(invoice, PaymentMethod.BANK_TRANSFER, amount, reference)
     payment.save(force_insert=True)
     audit.record(actor, action="operator.payment.transfer_recorded", target=payment, changes=describe_payment(payment))
@@ -66,4 +78,6 @@ def _get_unsettled(invoice_id: UUID) -> Any:
         raise Conflict(f"{invoice} is settled, so nothing was recorded.")
     if has_pending_charge(invoice):
         raise Conflict(f"The card is being charged for {invoice}. Wait for the outcome, which usually takes seconds.")
+    if is_card_refund_due(invoice):
+        raise Conflict(f"The card is being refunded for {invoice}. Send nothing back unless that refund fails.")
     return invoice

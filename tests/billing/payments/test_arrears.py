@@ -98,7 +98,9 @@ def test_an_operator_grants_more_time_for_all_overdue_invoices(alice, overdue, s
 
 
 def test_an_operator_records_transfers_in_both_directions(alice, overdue, site):
-    assert "more than 0" in act(site, overdue, "transfer", amount="0", reference="SEPA 1")
+    for amount in ("0", "9" * 15):
+        assert "zero or too large" in act(site, overdue, "transfer", amount=amount, reference="SEPA 1")
+    assert "is owed €0.00" in act(site, overdue, "transfer-back", amount="1", reference="SEPA 1")
     assert act(site, overdue, "transfer", amount="plenty", reference="SEPA 1")
     assert act(site, overdue, "transfer", amount=" 10,50 ", reference="SEPA 1") == ""
     assert state_of(overdue) == ("Overdue", overdue.total - 1050)
@@ -106,9 +108,9 @@ def test_an_operator_records_transfers_in_both_directions(alice, overdue, site):
     assert state_of(overdue) == ("Refund due", -1050)
     assert create(alice)
 
-    assert "is owed €10.50" in act(site, overdue, "transfer", amount="11", reference="SEPA 3")
-    assert act(site, overdue, "transfer", amount="10.50", reference="SEPA 3") == ""
-    assert "is settled" in act(site, overdue, "transfer", amount="10.50", reference="SEPA 3")
+    assert "is owed €10.50" in act(site, overdue, "transfer-back", amount="11", reference="SEPA 3")
+    assert act(site, overdue, "transfer-back", amount="10.50", reference="SEPA 3") == ""
+    assert "is settled" in act(site, overdue, "transfer-back", amount="10.50", reference="SEPA 3")
     assert state_of(overdue) == ("Paid", 0)
     assert AuditEvent.objects.filter(action="operator.payment.transfer_recorded").count() == 3
 
@@ -123,3 +125,12 @@ def test_a_write_off_lifts_it_and_a_later_credit_note_refunds_nothing(alice, ove
     warn()
     assert state_of(overdue) == ("Written off", 0)
     assert Payment.objects.get(amount=-300).method == "write_off"
+
+
+def test_money_that_arrives_after_a_write_off_is_a_refund_until_an_operator_keeps_it(overdue, site):
+    assert act(site, overdue, "write-off", reason="Insolvent") == ""
+    for due in (500, 1000):
+        assert act(site, overdue, "transfer", amount="5", reference="SEPA 1") == ""
+        assert state_of(overdue) == ("Refund due", -due)
+    assert act(site, overdue, "write-off", reason="Paid after all") == ""
+    assert Payment.objects.get(amount=-1000).method == "write_off"

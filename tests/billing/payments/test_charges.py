@@ -131,7 +131,7 @@ def test_a_refused_refund_is_left_to_an_operator(stripe, alice):
     run_clock()
     run_clock(2 * DAY)
     assert Payment.objects.filter(amount=-200).values_list("failure_code", flat=True).get() == "charge_disputed"
-    payments.record_transfer(actor=SYSTEM, invoice_id=invoice.pk, amount=-200, reference="SEPA 7")
+    payments.record_transfer_back(actor=SYSTEM, invoice_id=invoice.pk, amount=200, reference="SEPA 7")
     assert state_of(invoice) == ("Paid", 0)
 
 

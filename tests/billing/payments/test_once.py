@@ -1,8 +1,7 @@
 """Money moves once, whatever happens between two calls to Stripe."""
 
-from contextlib import suppress
-
 import pytest
+from django.urls import reverse
 
 from billing.models import Payer, Payment
 from billing.services import payments
@@ -32,12 +31,16 @@ class Killed(BaseException):
     pass
 
 
+def kill():
+    raise Killed
+
+
+def record(service, invoice, amount):
+    service(actor=SYSTEM, invoice_id=invoice.pk, amount=amount, reference="SEPA 7")
+
+
 def crash_after(stripe, position):
     """Kill a clock process before it sees an answer. The next one starts after the idempotency keys have expired."""
-
-    def kill():
-        raise Killed
-
     with after_call(position, kill), pytest.raises(Killed):
         run_clock()
     stripe.idempotent_answers.clear()
@@ -72,18 +75,40 @@ def test_a_disturbed_refund_is_made_once(stripe, alice, disturb, position):
 
 
 @pytest.mark.parametrize("position", CHARGE_CALLS)
-def test_either_the_transfer_or_the_card_pays(stripe, alice, position):
+def test_a_transfer_prevents_the_charge_or_has_it_refunded(stripe, alice, position):
     invoice = issue(alice)
     add_card(stripe, alice)
-
-    def record_transfer():
-        with suppress(Conflict):
-            payments.record_transfer(actor=SYSTEM, invoice_id=invoice.pk, amount=invoice.total, reference="SEPA 7")
-
-    with after_call(position, record_transfer):
+    with after_call(position, lambda: record(payments.record_transfer, invoice, invoice.total)):
         run_clock()
-    assert (state_of(invoice), Payment.objects.count()) == (("Paid", 0), 1)
-    assert list_taken(stripe) == ([] if position < 3 else [invoice.total])
+    assert state_of(invoice) == ("Paid", 0)
+    assert list_taken(stripe) == list_refunded(stripe) == ([] if position < 3 else [invoice.total])
+
+
+def test_a_transfer_after_the_charge_is_refunded_to_the_card(stripe, alice):
+    invoice = issue(alice)
+    add_card(stripe, alice)
+    run_clock()
+    record(payments.record_transfer, invoice, invoice.total + 100)
+    run_clock()
+    assert (list_refunded(stripe), state_of(invoice)) == ([invoice.total], ("Refund due", -100))
+    record(payments.record_transfer_back, invoice, 100)
+    assert state_of(invoice) == ("Paid", 0)
+
+
+def test_an_operator_cannot_send_back_a_refund_whose_answer_was_lost(stripe, alice, site):
+    invoice = issue(alice)
+    add_card(stripe, alice)
+    run_clock()
+    credit(invoice, 300)
+    with after_call(REFUND_CALLS[-1], kill), pytest.raises(Killed):
+        run_clock()
+
+    page = site.get(reverse("admin:billing_receivable_change", args=[invoice.pk])).text
+    assert ("card is being refunded" in page, "transfer back" in page) == (True, False)
+    with pytest.raises(Conflict, match="is being refunded"):
+        record(payments.record_transfer_back, invoice, 300)
+    run_clock(DAY)
+    assert (list_refunded(stripe), state_of(invoice)) == ([300], ("Paid", 0))
 
 
 def test_a_restored_database_finds_the_charge_and_the_refund_that_it_lacks(stripe, alice):
