@@ -53,7 +53,7 @@ def test_the_warning_comes_the_day_after_the_due_date_and_states_the_time(alice,
     assert create(alice, "second")
 
 
-def test_afterwards_only_new_clusters_are_refused(alice, bob, charlie, api):
+def test_afterwards_only_new_clusters_are_refused(alice, charlie, api):
     cluster = create(alice)
     make_healthy(cluster)
     backup, before = make_backup(cluster), Cluster.objects.values().get()
@@ -61,11 +61,22 @@ def test_afterwards_only_new_clusters_are_refused(alice, bob, charlie, api):
     warn(ago=15 * DAY)
     assert Cluster.objects.values().get() == before
 
-    response = api(bob).post("/api/v1/clusters", cluster_body(name="second"), format="json")
-    assert (response.status_code, response.json()["code"]) == (403, "in_arrears")
+    for source in ({}, {"from_backup": str(backup.pk)}):
+        response = api(alice).post("/api/v1/clusters", cluster_body(name="second", **source), format="json")
+        assert (response.status_code, response.json()["code"]) == (403, "in_arrears")
     for action, body in (("suspend", {}), ("resume", {}), ("restore-backup", {"backup": str(backup.pk)})):
         assert api(alice).post(f"/api/v1/clusters/{cluster.pk}/{action}", body, format="json").status_code == 202
     assert create(charlie)
+
+
+def test_a_cluster_can_still_be_resized(alice, api):
+    cluster = make_healthy(create(alice))
+    issue(alice)
+    warn(ago=15 * DAY)
+    with pytest.raises(InArrears):
+        create(alice, "second")
+    response = api(alice).post(f"/api/v1/clusters/{cluster.pk}/resize", {"plan_type": "small-plus"}, format="json")
+    assert response.status_code == 202, response.content
 
 
 def test_paying_lifts_it_at_once(stripe, alice, overdue, browser):
