@@ -15,10 +15,11 @@ from django.shortcuts import get_object_or_404, redirect
 from django.urls import URLPattern, path, reverse
 from django.utils.html import format_html_join
 
+from billing.documents.wording import describe_rule
 from billing.enums import Meter
 from billing.models import Invoice, InvoiceLine
 from billing.models.invoices import MAX_REASON_LENGTH
-from billing.pricing.descriptions import describe_quantity, describe_tier
+from billing.pricing.descriptions import describe_quantity
 from billing.pricing.money import format_money, parse_money
 from billing.services import corrections
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
@@ -70,7 +71,7 @@ class LineInline(ReadOnlyInline):
     @admin.display
     def price_rule(self, line: InvoiceLine) -> str:
         """Return the tier of a line for usage."""
-        return describe_tier(Meter(line.meter), line.tier, line.invoice.currency) if line.tier else ""
+        return describe_rule(line, line.invoice.currency)
 
     @admin.display(description="amount")
     def net_amount(self, line: InvoiceLine) -> str:

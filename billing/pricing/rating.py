@@ -23,6 +23,10 @@ class Tier:
     price: int
     per: int = 1
 
+    def find_bound(self, meter: Meter, covered: Fraction) -> int:
+        """Return the quantity at which it begins, under terms that cover this share of a month."""
+        return round_amount(self.above * UNITS[meter].quantity * covered)
+
 
 _FREE = (Tier(0, 0),)
 
@@ -142,7 +146,7 @@ def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID
     unit = UNITS[meter].quantity
     covered = Period.at(terms.since).share_of(terms.since, terms.until)
     total = by_resource.total()
-    bounds = [min(total, round_amount(tier.above * unit * covered)) for tier in tiers]
+    bounds = [min(total, tier.find_bound(meter, covered)) for tier in tiers]
     resources = sorted(by_resource)
     remaining = [by_resource[resource] for resource in resources]
     for tier, low, high in zip(tiers, bounds, [*bounds[1:], total], strict=True):

@@ -9,8 +9,9 @@ from django import template
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
+from billing.documents.wording import describe_rule
 from billing.enums import Meter
-from billing.pricing.descriptions import describe_quantity, describe_tier
+from billing.pricing.descriptions import describe_quantity
 from billing.selectors.payments import PaymentState, load_payment_states
 
 register = template.Library()
@@ -40,4 +41,4 @@ def in_units(quantity: int, meter: str) -> str:
 @register.filter
 def price_rule(line: Any, currency: str) -> str:
     """Describe the tier of a line for usage."""
-    return describe_tier(Meter(line.meter), line.tier, currency)
+    return describe_rule(line, currency)
