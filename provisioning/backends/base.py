@@ -112,7 +112,7 @@ class ClusterBackend(Protocol):
         """
 
     def bucket(self) -> Bucket:
-        """Return the store's bucket, for one cleanup. Raises `Permanent` if the region has no store."""
+        """Return the store's bucket, for one cleanup. Raises `NoBackupStore` if the region has none."""
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """Replace the region's copy of the public token keys. Engines read this copy, never the control plane."""

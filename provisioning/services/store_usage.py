@@ -10,6 +10,7 @@ from billing.services import backup_storage
 from common.errors import Permanent, Temporary
 from provisioning import executor
 from provisioning.backends.engine.cleanup import StoreFolder
+from provisioning.backends.engine.store import NoBackupStore
 from provisioning.models import IS_MANAGED, Backup, Region
 
 logger = logging.getLogger(__name__)
@@ -31,13 +32,16 @@ def measure_due_folders() -> None:
         except Temporary as error:
             logger.warning("measuring the store failed for cluster %s: %s", resource.pk, error.message)
             return
+        except Permanent as error:  # other regions may still work
+            logger.warning("the store cannot be measured for cluster %s: %s", resource.pk, error.message)
+            continue
         backup_storage.record_measurement(claimed=resource, stored_bytes=stored_bytes)
 
 
 def _measure_bytes(cluster_id: UUID, region: Region) -> int:
     try:
         bucket = executor.backend_of(region.slug, region.backend).bucket()
-    except Permanent:  # the region has no store
+    except NoBackupStore:
         return 0
     former = Backup.objects.filter(cluster=cluster_id).exclude(IS_MANAGED).values_list("number", flat=True)
     return StoreFolder(bucket, cluster_id).measure_bytes(without_backups=list(former))

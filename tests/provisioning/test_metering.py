@@ -16,8 +16,9 @@ from billing.pricing.counts import hour_of
 from billing.pricing.periods import Period
 from billing.services.backup_storage import CLAIM_TTL
 from billing.services.periods import close_period
-from common.errors import Temporary
+from common.errors import Permanent, Temporary
 from provisioning import periodic, services
+from provisioning.backends.engine.store import NoBackupStore
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
 from provisioning.services import orphans, store_usage
 from provisioning.spec import ObservedUsage
@@ -335,3 +336,13 @@ def test_an_archive_is_listed_every_few_hours_and_again_after_a_failure(alice, r
 
     Resource.objects.update(measure_due_at=F("measure_due_at") - CLAIM_TTL)
     assert measure_store() == [1]
+
+
+def test_only_a_store_that_is_not_there_counts_as_empty(alice, region, cluster, fake_local_region):
+    store_backup(region, create_backup(alice, cluster), MIB)
+    assert measure_store() == [1]
+    for error, levels in ((Permanent("The region's values cannot be read."), [1]), (NoBackupStore("None."), [])):
+        Resource.objects.update(measure_due_at=Now())
+        region.faults["store"] = [error]
+        store_usage.measure_due_folders()
+        assert measure_store() == levels

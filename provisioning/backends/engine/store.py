@@ -86,10 +86,14 @@ class BackupStore:
         object.__setattr__(self, "endpoint", urlsplit(self.endpoint)._replace(path="").geturl())
 
 
+class NoBackupStore(Permanent):
+    """The region's settings name no store."""
+
+
 def require_store(store: BackupStore | None) -> BackupStore:
-    """Return a region's store, or raise `Permanent` if it has none."""
+    """Return a region's store, or raise `NoBackupStore` if it has none."""
     if store is None:
-        raise Permanent(
+        raise NoBackupStore(
             "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
             "suspend and resume the cluster."
         )
