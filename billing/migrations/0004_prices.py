@@ -27,6 +27,10 @@ CREATE POLICY billing_coupon_presented ON billing_coupon TO flowplane_app
     USING ('coupon:' || code = current_setting('flowplane.presented', true));
 CREATE POLICY billing_coupon_redeemed ON billing_coupon FOR SELECT TO flowplane_app
     USING (EXISTS (SELECT FROM billing_redemption WHERE coupon_id = billing_coupon.id));
+CREATE POLICY billing_redemption_from_now ON billing_redemption AS RESTRICTIVE FOR INSERT TO flowplane_app WITH CHECK (
+    since BETWEEN date_trunc('second', now()) AND clock_timestamp()
+    AND until = since + (SELECT make_interval(months => months) FROM billing_coupon WHERE id = coupon_id)
+);
 """
 
 # A change may have waited for the row's lock, so only the clock's time keeps the changes in order.

@@ -8,6 +8,7 @@ from django.db import ProgrammingError, transaction
 from billing.errors import CouponNotUsable
 from billing.models import Coupon, Redemption
 from billing.services.coupons import add_months, redeem_coupon
+from tenants.db_time import database_now
 from tenants.scoping import scope
 from tests.billing.rows import LONG_AGO, make_price_book
 from tests.conftest import web_role
@@ -80,6 +81,18 @@ def test_the_web_process_can_neither_list_codes_nor_change_what_they_give(alice,
         assert list(Coupon.objects.values_list("code", flat=True)) == ["WELCOME20"]
         with pytest.raises(ProgrammingError, match="permission denied"), transaction.atomic():
             Coupon.objects.update(percent_off=100)
+
+
+def test_the_web_process_redeems_only_from_now_and_for_the_coupons_months(acorn):
+    coupon, now = make_coupon(), database_now()
+    with web_role():
+        scope(organization_id=acorn.pk, presented="coupon:WELCOME20")
+        for since, months in ((LONG_AGO, 3), (add_months(now, 1), 3), (now, 4)):
+            with pytest.raises(ProgrammingError, match="row-level security"), transaction.atomic():
+                Redemption.objects.create(
+                    organization=acorn, coupon=coupon, since=since, until=add_months(since, months)
+                )
+        Redemption.objects.create(organization=acorn, coupon=coupon, since=now, until=add_months(now, 3))
 
 
 @pytest.mark.parametrize(("months", "end"), [(1, (2027, 11, 30)), (2, (2027, 12, 31)), (4, (2028, 2, 29))])
