@@ -16,18 +16,21 @@ COPY = "org.apache.maven.plugins:maven-dependency-plugin:2.10:copy"
 
 def provide_jar():
     """Return the program from the cache. Maven fetches it once."""
-    folder = locate().cache / "mustang"
+    cache = locate().cache
+    folder = cache / "mustang"
     folder.mkdir(parents=True, exist_ok=True)
     jar = folder / f"Mustang-CLI-{VERSION}.jar"
 
     def is_intact():
         return jar.exists() and hashlib.sha256(jar.read_bytes()).hexdigest() == SHA256
 
-    with file_lock(folder):
+    # The engine's tests fill the same repository at the same time, and Maven does not lock it.
+    with file_lock(cache / "maven.lock"):
         if not is_intact():
             jar.unlink(missing_ok=True)
             options = [f"-Dartifact=org.mustangproject:Mustang-CLI:{VERSION}", f"-DoutputDirectory={folder}"]
-            run(["mvn", "--quiet", "--batch-mode", COPY, *options], purpose="Fetching Mustang", cwd=folder)
+            maven = ["mvn", "--quiet", "--batch-mode", f"-Dmaven.repo.local={cache / 'maven'}"]
+            run([*maven, COPY, *options], purpose="Fetching Mustang", cwd=folder)
             assert is_intact(), f"{jar} does not have the pinned hash"
     return jar
 

@@ -33,7 +33,7 @@ def _provide_program():
     version = hashlib.sha256(SHA256.encode() + (HERE / "Server.java").read_bytes()).hexdigest()[:12]
     program = cache / f"opensearch-{version}"
     cache.mkdir(parents=True, exist_ok=True)
-    with (cache / "opensearch.lock").open("w") as lock:
+    with (cache / "maven.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
             unfinished = program.with_suffix(".unfinished")
