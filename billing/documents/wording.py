@@ -9,6 +9,7 @@ from billing.enums import Meter, TaxCategory
 from billing.models import Invoice, InvoiceLine
 from billing.pricing.descriptions import describe_quantity, describe_tier
 from billing.pricing.money import format_money
+from billing.pricing.periods import Period
 
 TAX_NOTES = {
     TaxCategory.STANDARD: "",
@@ -31,6 +32,16 @@ def name_file(invoice: Invoice, suffix: str) -> str:
     return f"{invoice.number or f'draft-{invoice.period}'}.{suffix}"
 
 
+def describe_payment_terms(invoice: Invoice) -> str:
+    """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
+    if not (invoice.due_on and invoice.total and invoice.seller["iban"]):
+        return ""
+    return (
+        "Transfer nothing if this invoice is charged to your card or allocated to a cost centre, as its mail tells "
+        f"you. Otherwise, pay by {invoice.due_on.day} {invoice.due_on:%B %Y}, with the reference {invoice.number}."
+    )
+
+
 def find_days(line: InvoiceLine) -> tuple[date, date]:
     """Return the first and the last day that a line covers."""
     return line.since.astimezone(UTC).date(), (line.until.astimezone(UTC) - timedelta(seconds=1)).date()
@@ -38,7 +49,10 @@ def find_days(line: InvoiceLine) -> tuple[date, date]:
 
 def describe_rule(line: InvoiceLine, currency: str) -> str:
     """Return the price rule of a line for usage, and nothing for any other."""
-    return describe_tier(Meter(line.meter), line.tier, currency) if line.tier else ""
+    if line.tier is None:
+        return ""
+    covered = Period.at(line.since).share_of(line.since, line.until)
+    return describe_tier(Meter(line.meter), line.tier, currency, covered)
 
 
 def describe_shares(line: InvoiceLine, currency: str) -> list[ShareText]:

@@ -126,8 +126,29 @@ def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, b
     text = read_text(first.content)
     assert "1,522,000 instances €76.10" in text
     assert "€0.05 per 1,000 instances beyond 10,000 a month" in text
+    assert "Transfer nothing if this invoice is charged to your card" in text
+    xml = read_attachment(first.content)
+    assert b"Otherwise, pay by 18 December 2026" in xml
+    assert (find_texts(xml, "SpecifiedTradeSettlementPaymentMeans/{*}TypeCode"), find_texts(xml, "IBANID")) == (
+        ["1"],
+        [GERMAN_SELLER["iban"]],
+    )
     assert "payments 720 hours €50.40" in text
     assert f"Total in EUR {format_money(invoice.total, 'EUR')}" in text
+
+
+def test_a_line_of_a_cut_month_states_the_bound_that_applied(alice, browser):
+    backdate(alice.organization)
+    make_price_book()
+    make_price_book(version=2, valid_from=NOVEMBER.since + timedelta(days=10))
+    invoice, session = make_invoice(alice.organization), browser(alice)
+
+    text = read_text(session.get(f"/invoices/{invoice.pk}/pdf").content)
+
+    rule = "beyond 3,333 instances (this line’s share of 10,000 a month)"
+    assert rule in text
+    assert rule in session.get(f"/invoices/{invoice.pk}").text
+    assert "1,528,667 instances" in text  # of 1,532,000
 
 
 def test_a_draft_is_marked_and_has_no_xml(alice, browser, price_books):

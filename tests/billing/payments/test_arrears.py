@@ -53,7 +53,7 @@ def test_the_warning_comes_the_day_after_the_due_date_and_states_the_time(alice,
     assert create(alice, "second")
 
 
-def test_afterwards_only_new_clusters_are_refused(alice, bob, charlie, api):
+def test_afterwards_only_new_clusters_are_refused(alice, charlie, api):
     cluster = create(alice)
     make_healthy(cluster)
     backup, before = make_backup(cluster), Cluster.objects.values().get()
@@ -61,11 +61,22 @@ def test_afterwards_only_new_clusters_are_refused(alice, bob, charlie, api):
     warn(ago=15 * DAY)
     assert Cluster.objects.values().get() == before
 
-    response = api(bob).post("/api/v1/clusters", cluster_body(name="second"), format="json")
-    assert (response.status_code, response.json()["code"]) == (403, "in_arrears")
+    for source in ({}, {"from_backup": str(backup.pk)}):
+        response = api(alice).post("/api/v1/clusters", cluster_body(name="second", **source), format="json")
+        assert (response.status_code, response.json()["code"]) == (403, "in_arrears")
     for action, body in (("suspend", {}), ("resume", {}), ("restore-backup", {"backup": str(backup.pk)})):
         assert api(alice).post(f"/api/v1/clusters/{cluster.pk}/{action}", body, format="json").status_code == 202
     assert create(charlie)
+
+
+def test_a_cluster_can_still_be_resized(alice, api):
+    cluster = make_healthy(create(alice))
+    issue(alice)
+    warn(ago=15 * DAY)
+    with pytest.raises(InArrears):
+        create(alice, "second")
+    response = api(alice).post(f"/api/v1/clusters/{cluster.pk}/resize", {"plan_type": "small-plus"}, format="json")
+    assert response.status_code == 202, response.content
 
 
 def test_paying_lifts_it_at_once(stripe, alice, overdue, browser):
@@ -98,7 +109,9 @@ def test_an_operator_grants_more_time_for_all_overdue_invoices(alice, overdue, s
 
 
 def test_an_operator_records_transfers_in_both_directions(alice, overdue, site):
-    assert "more than 0" in act(site, overdue, "transfer", amount="0", reference="SEPA 1")
+    for amount in ("0", "9" * 15):
+        assert "zero or too large" in act(site, overdue, "transfer", amount=amount, reference="SEPA 1")
+    assert "is owed €0.00" in act(site, overdue, "transfer-back", amount="1", reference="SEPA 1")
     assert act(site, overdue, "transfer", amount="plenty", reference="SEPA 1")
     assert act(site, overdue, "transfer", amount=" 10,50 ", reference="SEPA 1") == ""
     assert state_of(overdue) == ("Overdue", overdue.total - 1050)
@@ -106,9 +119,9 @@ def test_an_operator_records_transfers_in_both_directions(alice, overdue, site):
     assert state_of(overdue) == ("Refund due", -1050)
     assert create(alice)
 
-    assert "is owed €10.50" in act(site, overdue, "transfer", amount="11", reference="SEPA 3")
-    assert act(site, overdue, "transfer", amount="10.50", reference="SEPA 3") == ""
-    assert "is settled" in act(site, overdue, "transfer", amount="10.50", reference="SEPA 3")
+    assert "is owed €10.50" in act(site, overdue, "transfer-back", amount="11", reference="SEPA 3")
+    assert act(site, overdue, "transfer-back", amount="10.50", reference="SEPA 3") == ""
+    assert "is settled" in act(site, overdue, "transfer-back", amount="10.50", reference="SEPA 3")
     assert state_of(overdue) == ("Paid", 0)
     assert AuditEvent.objects.filter(action="operator.payment.transfer_recorded").count() == 3
 
@@ -123,3 +136,12 @@ def test_a_write_off_lifts_it_and_a_later_credit_note_refunds_nothing(alice, ove
     warn()
     assert state_of(overdue) == ("Written off", 0)
     assert Payment.objects.get(amount=-300).method == "write_off"
+
+
+def test_money_that_arrives_after_a_write_off_is_a_refund_until_an_operator_keeps_it(overdue, site):
+    assert act(site, overdue, "write-off", reason="Insolvent") == ""
+    for due in (500, 1000):
+        assert act(site, overdue, "transfer", amount="5", reference="SEPA 1") == ""
+        assert state_of(overdue) == ("Refund due", -due)
+    assert act(site, overdue, "write-off", reason="Paid after all") == ""
+    assert Payment.objects.get(amount=-1000).method == "write_off"
