@@ -9,7 +9,6 @@ from billing.enums import Meter, TaxCategory
 from billing.models import Invoice, InvoiceLine
 from billing.pricing.descriptions import describe_quantity, describe_tier
 from billing.pricing.money import format_money
-from billing.pricing.periods import Period
 
 TAX_NOTES = {
     TaxCategory.STANDARD: "",
@@ -51,8 +50,7 @@ def describe_rule(line: InvoiceLine, currency: str) -> str:
     """Return the price rule of a line for usage, and nothing for any other."""
     if line.tier is None:
         return ""
-    covered = Period.at(line.since).share_of(line.since, line.until)
-    return describe_tier(Meter(line.meter), line.tier, currency, covered)
+    return describe_tier(Meter(line.meter), line.tier, currency)
 
 
 def describe_shares(line: InvoiceLine, currency: str) -> list[ShareText]:

@@ -10,7 +10,7 @@ from uuid import UUID
 from billing.enums import ChargeKind, Meter
 from billing.pricing.money import allocate
 from billing.pricing.periods import Period
-from billing.pricing.rating import Charge, ResourceShare, Terms, rate
+from billing.pricing.rating import Charge, ResourceShare, Terms, rate_month
 from billing.pricing.usage import Usage
 
 
@@ -23,12 +23,14 @@ class OpenAdjustment:
     amount: int
 
 
-def rate_late_usage(terms: Terms, billed: Sequence[Usage], late: Sequence[Usage]) -> Charge:
-    """Return what late instances would have added to the charges of their own terms.
+def rate_late_usage(
+    terms: Terms, billed: Sequence[Usage], late: Sequence[Usage], others: Sequence[tuple[Terms, Sequence[Usage]]] = ()
+) -> Charge:
+    """Return what late instances under these terms would have added to their month, whose other parts are `others`.
 
     The difference of two ratings respects tiers, allowances and whatever depends on the total.
     """
-    amount = _sum_charges(terms, [*billed, *late]) - _sum_charges(terms, billed)
+    amount = _sum_month([*others, (terms, [*billed, *late])]) - _sum_month([*others, (terms, billed)])
     by_resource = Counter[UUID]()
     for used in late:
         by_resource[used.resource_id] += used.quantity
@@ -57,5 +59,6 @@ def apply_adjustments(period: Period, net: int, adjustments: Iterable[OpenAdjust
     return charges
 
 
-def _sum_charges(terms: Terms, usage: Iterable[Usage]) -> int:
-    return sum(charge.amount for charge in rate(terms, usage, until=terms.until))
+def _sum_month(parts: Sequence[tuple[Terms, Sequence[Usage]]]) -> int:
+    ordered = sorted(parts, key=lambda part: part[0].since)
+    return sum(charge.amount for charge in rate_month(ordered, until=ordered[-1][0].until))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from decimal import Decimal
-from fractions import Fraction
 
 from billing.enums import ChargeKind, Meter
 from billing.pricing.money import format_money
@@ -49,17 +48,12 @@ def describe_quantity(meter: Meter, quantity: int) -> str:
     return f"{units.normalize():,f} {unit.name if units == 1 else unit.plural}"
 
 
-def describe_tier(meter: Meter, tier: Tier, currency: str, covered: Fraction = Fraction(1)) -> str:
-    """Return a price rule for a share of a month, such as `€0.05 per 1,000 instances beyond 10,000 a month`."""
+def describe_tier(meter: Meter, tier: Tier, currency: str) -> str:
+    """Return a price rule, such as `€0.05 per 1,000 instances beyond 10,000 a month`."""
     unit = UNITS[meter]
     per = unit.name if tier.per == 1 else f"{tier.per:,} {unit.plural}"
     price = f"{format_money(tier.price, currency)} per {per}" if tier.price else "included"
-    if not tier.above:
-        return price
-    if covered == 1:
-        return f"{price} beyond {tier.above:,} a month"
-    bound = describe_quantity(meter, tier.find_bound(meter, covered))
-    return f"{price} beyond {bound} (this line’s share of {tier.above:,} a month)"
+    return f"{price} beyond {tier.above:,} a month" if tier.above else price
 
 
 def describe_coupon(percent_off: int, amount_off: int, currency: str) -> str:

@@ -12,7 +12,7 @@ from uuid import UUID
 
 from billing.enums import Meter
 from billing.pricing.periods import Period, start_of
-from billing.pricing.rating import Terms, rate
+from billing.pricing.rating import Terms, rate_month
 from billing.pricing.usage import Usage
 
 WEEK = 7
@@ -72,15 +72,15 @@ def price_forecast(
     time_left = Period.at(now).until - now
 
     def price(errors: int) -> int:
-        total = 0
+        parts = []
         for terms, usage in measured:
             part = max(terms.until - max(terms.since, now), timedelta()) / time_left
             coming = [
                 replace(it.usage, quantity=round(max(it.usage.quantity + errors * it.error, 0) * part))
                 for it in projections
             ]
-            total += sum(charge.amount for charge in rate(terms, [*usage, *coming], until=terms.until))
-        return total
+            parts.append((terms, [*usage, *coming]))
+        return sum(charge.amount for charge in rate_month(parts, until=now + time_left))
 
     net = price(0)
     return Forecast(net, min(net, price(-1)), max(net, price(1)))

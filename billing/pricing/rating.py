@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from fractions import Fraction
@@ -22,10 +22,6 @@ class Tier:
     above: int
     price: int
     per: int = 1
-
-    def find_bound(self, meter: Meter, covered: Fraction) -> int:
-        """Return the quantity at which it begins, under terms that cover this share of a month."""
-        return round_amount(self.above * UNITS[meter].quantity * covered)
 
 
 _FREE = (Tier(0, 0),)
@@ -101,11 +97,23 @@ class Charge:
     adjustment_id: UUID | None = None
 
 
-def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charge]:
-    """Return the charges for the usage under these terms, as they stand at `until`.
+def rate_month(parts: Iterable[tuple[Terms, Sequence[Usage]]], *, until: datetime) -> Iterator[Charge]:
+    """Yield the charges of a month's parts, which come in their order, as they stand at `until`.
 
-    Terms that cover part of a month get that part of each tier's range. A monthly amount accrues by the second.
-    The sum is never negative.
+    Tiers count the whole month, so a change of terms takes no allowance away. What was free anyway uses up none.
+    """
+    earlier: list[Usage] = []
+    for terms, usage in parts:
+        if terms.since < until:
+            yield from rate(terms, usage, until=until, earlier=earlier)
+        if terms.prices and not terms.trial_until:
+            earlier.extend(usage)
+
+
+def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime, earlier: Sequence[Usage] = ()) -> list[Charge]:
+    """Return the charges for the usage under these terms, as they stand at `until`. Their sum is never negative.
+
+    The tiers continue after the month's `earlier` usage. A monthly amount accrues by the second.
     """
     period = Period.at(terms.since)
     elapsed = period.share_of(terms.since, min(terms.until, until))
@@ -116,7 +124,8 @@ def rate(terms: Terms, usage: Iterable[Usage], *, until: datetime) -> list[Charg
     for used in usage:
         groups[used.meter, used.size][used.resource_id] += used.quantity
     for meter, size in sorted(groups, key=lambda key: (list(Meter).index(key[0]), key[1])):
-        charges.extend(_rate_meter(terms, meter, size, groups[meter, size]))
+        before = sum(used.quantity for used in earlier if (used.meter, used.size) == (meter, size))
+        charges.extend(_rate_meter(terms, meter, size, groups[meter, size], before))
     gross = sum(charge.amount for charge in charges)
     return charges + [Charge(kind, terms, amount) for kind, amount in _rate_total(terms, gross, elapsed) if amount]
 
@@ -141,12 +150,11 @@ def _percent_of(amount: int, percent: int) -> int:
     return round_amount(Fraction(amount * percent, 100))
 
 
-def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID]) -> Iterator[Charge]:
+def _rate_meter(terms: Terms, meter: Meter, size: str, by_resource: Counter[UUID], before: int) -> Iterator[Charge]:
     tiers = terms.prices.find_tiers(meter, size) if terms.prices else _FREE
     unit = UNITS[meter].quantity
-    covered = Period.at(terms.since).share_of(terms.since, terms.until)
     total = by_resource.total()
-    bounds = [min(total, tier.find_bound(meter, covered)) for tier in tiers]
+    bounds = [min(total, max(0, tier.above * unit - before)) for tier in tiers]
     resources = sorted(by_resource)
     remaining = [by_resource[resource] for resource in resources]
     for tier, low, high in zip(tiers, bounds, [*bounds[1:], total], strict=True):

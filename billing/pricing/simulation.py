@@ -14,7 +14,7 @@ from uuid import UUID
 from billing.enums import BudgetAction, Meter
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, price_forecast, project_usage
-from billing.pricing.rating import Terms, rate
+from billing.pricing.rating import Terms, rate_month
 from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.pricing.usage import Usage
 
@@ -63,8 +63,7 @@ def simulate(rules: BudgetRules, month: PastMonth, development: Collection[UUID]
 
 
 def _price(measured: Iterable[tuple[Terms, Sequence[Usage]]], until: datetime) -> int:
-    begun = ((terms, usage) for terms, usage in measured if terms.since < until)
-    return sum(charge.amount for terms, usage in begun for charge in rate(terms, usage, until=until))
+    return sum(charge.amount for charge in rate_month(measured, until=until))
 
 
 @dataclass(slots=True)

@@ -13,7 +13,7 @@ from billing.enums import Meter
 from billing.models import Adjustment, DraftProgress, Invoice, LateCount
 from billing.pricing.adjustments import OpenAdjustment, rate_late_usage
 from billing.pricing.periods import Period
-from billing.pricing.rating import Charge
+from billing.pricing.rating import Charge, Terms
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.terms import load_terms
@@ -63,16 +63,21 @@ def _rate_counts(
     all_terms = load_terms({key: currencies[key] for key in counts}, own_period)
     priced = [(key, terms) for key in counts for terms in all_terms[key] if terms.prices]
     windows = [UsageWindow(key, terms.since, terms.until) for key, terms in priced]
+    parts = defaultdict(list)
     for (key, terms), billed in zip(priced, measure_usage(windows), strict=True):
-        rows = [row for row in counts[key] if terms.since <= row.hour < terms.until]
-        if late := _to_usage(row for row in rows if _is_new(row, period)):
-            billed_late = _to_usage(row for row in rows if not _is_new(row, period))
-            yield key, rate_late_usage(terms, billed + billed_late, late)
+        billed_late = _to_usage(terms, (row for row in counts[key] if not _is_new(row, period)))
+        parts[key].append((terms, billed + billed_late))
+    for key, month in parts.items():
+        for terms, billed in month:
+            if late := _to_usage(terms, (row for row in counts[key] if _is_new(row, period))):
+                yield key, rate_late_usage(terms, billed, late, [part for part in month if part[0] is not terms])
+                billed.extend(late)
 
 
 def _is_new(count: LateCount, period: Period) -> bool:
     return count.read_at >= period.since
 
 
-def _to_usage(counts: Iterable[LateCount]) -> list[Usage]:
-    return [Usage(count.resource_id, Meter.INSTANCES, "", count.instances) for count in counts]
+def _to_usage(terms: Terms, counts: Iterable[LateCount]) -> list[Usage]:
+    own = (count for count in counts if terms.since <= count.hour < terms.until)
+    return [Usage(count.resource_id, Meter.INSTANCES, "", count.instances) for count in own]

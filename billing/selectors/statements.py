@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime
@@ -9,7 +10,7 @@ from uuid import UUID
 
 from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period
-from billing.pricing.rating import Charge, rate
+from billing.pricing.rating import Charge, rate_month
 from billing.pricing.usage import UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.adjustments import load_late_charges, load_open_adjustments
@@ -45,9 +46,13 @@ def compute_statements(
         if terms.since < until
     ]
     windows = [UsageWindow(organization_id, terms.since, min(terms.until, until)) for organization_id, terms in begun]
-    statements = {key: MonthlyStatement(period, until, currency, []) for key, currency in currencies.items()}
+    parts = defaultdict(list)
     for (organization_id, terms), usage in zip(begun, measure_usage(windows), strict=True):
-        statements[organization_id].charges.extend(rate(terms, usage, until=until))
+        parts[organization_id].append((terms, usage))
+    statements = {
+        key: MonthlyStatement(period, until, currency, list(rate_month(parts[key], until=until)))
+        for key, currency in currencies.items()
+    }
     _add_adjustments(statements, period, until)
     return statements
 

@@ -137,20 +137,6 @@ def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, b
     assert f"Total in EUR {format_money(invoice.total, 'EUR')}" in text
 
 
-def test_a_line_of_a_cut_month_states_the_bound_that_applied(alice, browser):
-    backdate(alice.organization)
-    make_price_book()
-    make_price_book(version=2, valid_from=NOVEMBER.since + timedelta(days=10))
-    invoice, session = make_invoice(alice.organization), browser(alice)
-
-    text = read_text(session.get(f"/invoices/{invoice.pk}/pdf").content)
-
-    rule = "beyond 3,333 instances (this line’s share of 10,000 a month)"
-    assert rule in text
-    assert rule in session.get(f"/invoices/{invoice.pk}").text
-    assert "1,528,667 instances" in text  # of 1,532,000
-
-
 def test_a_draft_is_marked_and_has_no_xml(alice, browser, price_books):
     BillingAccount.objects.create(organization=alice.organization, currency="KWD", country="KW")
     draft, session = make_draft(alice.organization), browser(alice)

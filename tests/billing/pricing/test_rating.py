@@ -14,7 +14,7 @@ from billing.enums import ChargeKind, Meter
 from billing.pricing.descriptions import describe_charge
 from billing.pricing.money import format_money
 from billing.pricing.periods import Period
-from billing.pricing.rating import RedeemedCoupon, Tier, rate
+from billing.pricing.rating import RedeemedCoupon, Tier, rate, rate_month
 from billing.pricing.usage import UNITS, Usage
 from tests.billing.pricing.terms import whole
 from tests.billing.rows import NOVEMBER
@@ -114,6 +114,18 @@ def test_splitting_a_month_at_any_second_changes_only_rounding(data, period, tie
     split = total(replace(terms, until=cut), early) + total(replace(terms, since=cut), late)
     # Each of three ratings has at most a fee, a discount and a line for each meter. Each line is off by at most half.
     assert abs(split - total(terms, early + late)) <= 3 * (len(Meter) + 2) / 2
+
+
+@pytest.mark.parametrize(("is_trial", "amounts"), [(False, [0, 0, 20]), (True, [0, 0])])
+def test_a_change_of_terms_takes_no_allowance_away_and_a_trial_uses_none(is_trial, amounts):
+    terms = whole(NOVEMBER, {(Meter.INSTANCES, ""): (Tier(0, 0), Tier(100, 1))})
+    cut, used = terms.since + timedelta(minutes=8), [Usage(ORDERS, Meter.INSTANCES, "", 60)]
+    parts = [
+        (replace(terms, until=cut, trial_until=cut if is_trial else None), used),
+        (replace(terms, since=cut), used),
+    ]
+
+    assert [charge.amount for charge in rate_month(parts, until=terms.until)] == amounts
 
 
 def test_small_amounts_are_added_before_they_are_rounded():
