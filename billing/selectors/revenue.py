@@ -18,7 +18,7 @@ from billing.pricing.periods import Period
 from billing.selectors.months import BilledMonth, load_months
 from tenants.models import Organization
 
-# The region of revenue from organizations that had no charged usage, such as a plan's fee.
+# The region of revenue from organizations that had no usage, such as a plan's fee.
 NO_REGION = ""
 _BATCH = 500
 _MIB_PER_GIB = 1024
@@ -62,7 +62,7 @@ def _add_month(regions: dict[str, RegionRevenue], month: BilledMonth, net: int) 
             regions[share["region"]].quantities[Meter(line.meter), line.size] += share["quantity"]
             charged[share["region"]] += share["amount"]
     if net:
-        weights = dict(+charged) or {NO_REGION: 1}
+        weights = dict(+charged) or dict.fromkeys(charged or [NO_REGION], 1)
         for region, amount in zip(weights, allocate(net, list(weights.values())), strict=True):
             regions[region].amounts[month.currency] += amount
 

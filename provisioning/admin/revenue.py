@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import date, datetime
 from typing import Any
 
 from django import forms
@@ -23,23 +23,46 @@ from billing.pricing.periods import Period
 from billing.selectors.budgets import list_organizations_over_budget
 from billing.selectors.payments import list_organizations_in_arrears
 from billing.selectors.revenue import NO_REGION, RegionRevenue, compute_cost, find_region_costs, sum_revenue
+from common.errors import InvalidRequest
 from provisioning.models import Region, Size
 from tenants.admin.base import OperatorAdmin
 from tenants.db_time import database_now
+
+
+class MonthField(forms.Field):
+    """A month such as `2026-11`, held as its first day."""
+
+    def prepare_value(self, value: Any) -> Any:
+        """Return a stored month without its day."""
+        return Period(value) if isinstance(value, date) else value
+
+    def to_python(self, value: Any) -> date:
+        """Return the month's first day."""
+        try:
+            return Period.parse(str(value or "")).month
+        except InvalidRequest as error:
+            raise forms.ValidationError(error.message) from error
 
 
 @admin.register(RegionCost)
 class RegionCostAdmin(OperatorAdmin):
     """What regions cost, from which their margin follows."""
 
-    list_display = ("region", "month")
+    list_display = ("region", "month", "costs")
     ordering = ("region", "-month")
     may_add = may_change = may_delete = True
+
+    @admin.display(description="fixed, memory, storage")
+    def costs(self, row: RegionCost) -> str:
+        """Return the amounts in major units."""
+        return ", ".join(format_money(cost, settings.BILLING_CURRENCY) for cost in (row.fixed, row.memory, row.storage))
 
     def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
         """Offer the regions as a choice, and take amounts in major units."""
         if db_field.name == "region":
             return forms.ChoiceField(choices=Region.objects.values_list("slug", "name"))
+        if db_field.name == "month":
+            return MonthField(label="From the month of", help_text="Such as 2026-11.")
         if db_field.name in ("fixed", "memory", "storage"):
             currency = settings.BILLING_CURRENCY
             return AmountField(currency, required=False, label=f"{capfirst(db_field.verbose_name)}, in {currency}")

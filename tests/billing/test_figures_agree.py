@@ -13,7 +13,7 @@ from django.urls import reverse
 from pypdf import PdfReader
 
 from billing.enums import Meter
-from billing.models import InstanceGap, Invoice, RegionCost
+from billing.models import InstanceGap, Invoice
 from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.selectors.months import load_months
@@ -128,8 +128,9 @@ def test_revenue_is_less_credit_notes_and_margin_less_costs(site, period):
     run_invoices(now=period.until + timedelta(days=9))
     invoice = Invoice.objects.get()
     issue_credit_note(actor=SYSTEM, invoice_id=invoice.pk, net=1001, reason="Outage", now=database_now())
-    for month, fixed in [(period.previous, 1), (period, 500), (period.next, 2)]:
-        RegionCost.objects.create(region="local", month=month.month, fixed=fixed, memory=1024, storage=0)
+    for month, fixed, status in [(period.previous, 1, 302), (period, 5, 302), (period, 9, 200), (period.next, 2, 302)]:
+        fields = {"region": "local", "month": str(month), "fixed": fixed, "memory": "10,24"}
+        assert site.post(reverse("admin:billing_regioncost_add"), fields).status_code == status
 
     total, local, cost, margin, north = find_cents(text_of(site, f"{reverse('admin:revenue')}?month={period}"))
 
