@@ -8,12 +8,17 @@ if TYPE_CHECKING:
     from embedded.machine import Machine
 
 _BACKDATE = """
-from billing.models import InstanceCount, Resource, UsageSpan
+from billing.models import InstanceCount, PriceBook, Resource, UsageSpan
 from billing.pricing.periods import Period, start_of
 from tenants.db_time import database_now
 
 now, orders = database_now(), Resource.objects.get(pk=cluster_id)
 period, own = Period.at(now), {"organization_id": orders.organization_id}
+book = PriceBook.objects.create(currency="EUR", plan_id="free", version=1, valid_from=period.since, **own)
+book.prices.create(meter="running_time", price=21)
+book.prices.create(meter="running_time", size="small", price=7)
+book.prices.create(meter="instances", price=5, per=1000)
+PriceBook.objects.filter(pk=book.pk).update(published_at=period.since)
 UsageSpan.objects.filter(resource=orders, until=None).update(since=period.since)
 payments = Resource.objects.create(id=uuid4(), name="payments", kind=orders.kind, region=orders.region, **own)
 UsageSpan.objects.create(resource=payments, meter="running_time", size="resilient", level=1, since=period.since, **own)
@@ -24,5 +29,5 @@ for day in period.days[: now.day - 1]:
 
 
 def fill_month(machine: Machine, cluster_id: str) -> None:
-    """Let the cluster, and a second one, have run since the month began."""
+    """Let the cluster, and a second one, have run since the month began, at prices that applied even then."""
     machine.manage("system", "shell", "-c", f"from uuid import uuid4; cluster_id = {cluster_id!r}{_BACKDATE}")

@@ -53,7 +53,10 @@ def parse_money(text: str, currency: str) -> int:
     found = re.fullmatch(f"(?P<whole>{_WHOLE})?{fraction}", number)
     parts = found.groupdict("") if found and number else {}
     if not parts or parts["group"] == parts.get("point") != "" or _is_ambiguous(number, decimals):
-        raise InvalidRequest(f"Enter an amount without a sign, such as {to_decimal(123450, currency)}.")
+        raise InvalidRequest(
+            f"Enter an amount of {currency} such as {to_decimal(123450, currency)}: without a plus or minus, and with "
+            f"at most {count_decimals(currency)} decimals."
+        )
     return int(re.sub("[^0-9]", "", parts["whole"]) + parts.get("minor", "").ljust(decimals, "0"))
 
 

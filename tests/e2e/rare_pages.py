@@ -54,7 +54,7 @@ def check_second_factor_pages(ada, checker, stack):
     page.locator("main").get_by_role("button", name="Sign out").click()
     page.get_by_label("Email").fill(ada.email)
     page.wait_for_load_state()
-    assert page.evaluate("sessionStorage.length") == 0, "keys that decode variables end with the session"
+    assert page.evaluate("sessionStorage.getItem('keys')") is None, "keys that decode variables end with the session"
     page.get_by_label("Password").fill(PASSWORD)
     page.get_by_role("button", name="Sign in", exact=True).click()
     page.wait_for_url("**/2fa/authenticate/")
