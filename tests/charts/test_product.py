@@ -398,8 +398,10 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         store = {443} if name == "everything" else set()
         stores, outside = {53, 5353, 5432, 6379}, {587, 6443}
         provider = {443} if name == "sign-in" else set()
-        assert reach["web"] == stores | provider | store, "web is exposed, so it may reach only what it needs"
-        assert reach["worker"] == reach["clock"] == stores | outside | store
+        stripe = {443} if name == "stripe" else set()
+        assert reach["web"] == stores | provider | store | stripe, "web is exposed, so it may reach only what it needs"
+        assert reach["worker"] == stores | outside | store
+        assert reach["clock"] == reach["worker"] | stripe
         assert reach["watch"] == stores | {6443}
         assert reach["migration"] == {53, 5353, 5432}
         assert all(reach[component] == {53, 5353} for component in reach if component.startswith("trial-"))

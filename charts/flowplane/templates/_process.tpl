@@ -49,12 +49,8 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_EMAIL_FROM, value: {{ $values.mail.from | quote }}}
   - {name: FLOWPLANE_UNDO_WINDOW_SECONDS, value: {{ int64 $values.options.undoWindowSeconds | quote }}}
   {{- /* An upgrade with --reuse-values lacks these two, and zero is a valid value. */}}
-  {{- if hasKey $values.options "billingReviewHours" }}
-  - {name: FLOWPLANE_BILLING_REVIEW_HOURS, value: {{ int64 $values.options.billingReviewHours | quote }}}
-  {{- end }}
-  {{- if hasKey $values.options "billingDueDays" }}
-  - {name: FLOWPLANE_BILLING_DUE_DAYS, value: {{ int64 $values.options.billingDueDays | quote }}}
-  {{- end }}
+  - {name: FLOWPLANE_BILLING_REVIEW_HOURS, value: {{ dig "billingReviewHours" 72 $values.options | int64 | quote }}}
+  - {name: FLOWPLANE_BILLING_DUE_DAYS, value: {{ dig "billingDueDays" 14 $values.options | int64 | quote }}}
   {{- with $values.options.billingCurrency }}
   - {name: FLOWPLANE_BILLING_CURRENCY, value: {{ quote . }}}
   {{- end }}

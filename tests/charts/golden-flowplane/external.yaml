@@ -461,6 +461,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -563,6 +567,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -783,6 +791,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -872,6 +884,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1089,6 +1105,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1178,6 +1198,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1389,6 +1413,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1481,6 +1509,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1596,7 +1628,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-d0019d0829
+  name: migration-aba6de96b5
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1664,6 +1696,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
@@ -1753,6 +1789,10 @@ spec:
           value: flowplane@flowplane.example
         - name: FLOWPLANE_UNDO_WINDOW_SECONDS
           value: '86400'
+        - name: FLOWPLANE_BILLING_REVIEW_HOURS
+          value: '72'
+        - name: FLOWPLANE_BILLING_DUE_DAYS
+          value: '14'
         - name: FLOWPLANE_TOKEN_LIFETIME_SECONDS
           value: '43200'
         - name: FLOWPLANE_MFA
