@@ -30,9 +30,13 @@ def has_due(*, now: datetime) -> bool:
 
 
 def run_invoices(*, now: datetime) -> tuple[int, int]:
-    """Draft every month that is due, oldest first, and finalize what has been reviewed. Return both numbers."""
-    drafted = sum(draft_invoices(period=period, now=now) for period in _list_due_periods(now))
-    return drafted, finalize_invoices(now=now)
+    """Draft what is due, and finalize what has been reviewed. Return both numbers."""
+    return draft_due_invoices(now=now), finalize_invoices(now=now)
+
+
+def draft_due_invoices(*, now: datetime) -> int:
+    """Draft every month that is due, oldest first. Return how many drafts this call made."""
+    return sum(draft_invoices(period=period, now=now) for period in _list_due_periods(now))
 
 
 def draft_invoices(*, period: Period, now: datetime) -> int:

@@ -20,5 +20,7 @@ class Command(BaseCommand):
         """Print what this run did. Other runs may be in progress."""
         if stale_database.is_stale():
             raise CommandError("The database is stale. Acknowledge that on the operator site first.")
-        drafted, finalized = invoices.run_invoices(now=database_now())
+        drafted = invoices.draft_due_invoices(now=database_now())
+        # The time is read again. Without a review, this run then also takes the drafts of one that started after it.
+        finalized = invoices.finalize_invoices(now=database_now())
         self.stdout.write(f"{drafted} drafted, {finalized} finalized")
