@@ -75,8 +75,8 @@ def _is_ambiguous(number: str, decimals: int) -> bool:
 
 def round_amount(exact: Fraction) -> int:
     """Round half away from zero. Python's `round` would round half to even."""
-    rounded = int(abs(exact) + Fraction(1, 2))
-    return rounded if exact >= 0 else -rounded
+    rounded = (2 * abs(exact.numerator) + exact.denominator) // (2 * exact.denominator)
+    return rounded if exact.numerator >= 0 else -rounded
 
 
 def allocate(total: int, weights: Sequence[int]) -> list[int]:

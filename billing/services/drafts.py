@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Sequence
-from dataclasses import asdict
+from dataclasses import fields
 from datetime import datetime
 from uuid import UUID, uuid5
 
@@ -13,7 +13,7 @@ from django.db import connection
 from billing.enums import ChargeKind, InvoiceKind
 from billing.models import Invoice, InvoiceLine
 from billing.pricing.periods import Period
-from billing.pricing.tax import choose_tax_rule
+from billing.pricing.tax import Party, choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller
 from billing.selectors.lines import build_lines
 from billing.selectors.statements import MonthlyStatement, compute_statements
@@ -59,8 +59,13 @@ def set_parties_and_tax(drafts: Sequence[Invoice]) -> None:
     for draft in drafts:
         buyer = buyers[draft.organization_id]
         rule = choose_tax_rule(seller, buyer)
-        draft.seller, draft.buyer = asdict(seller), asdict(buyer)
+        draft.seller, draft.buyer = _to_json(seller), _to_json(buyer)
         draft.tax_category, draft.tax_percent, draft.tax = rule.category, rule.percent, rule.apply(draft.net)
+
+
+def _to_json(party: Party) -> dict[str, str]:
+    # `asdict` copies each value deeply, which took a twentieth of a run.
+    return {field.name: getattr(party, field.name) for field in fields(party)}
 
 
 def _insert_lines(lines: Sequence[InvoiceLine]) -> None:
