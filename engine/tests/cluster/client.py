@@ -47,9 +47,12 @@ class Client:
 
         def agree():
             responses = [node.request("/usage") for node in self.running.values()]
-            return responses[0][0] == 200 and len(set(responses)) == 1 and responses[0]
+            if any(status != 200 for status, _ in responses):
+                return None
+            counts = [json.loads(body)["instances_started"] for _, body in responses]
+            return all(other == counts[0] for other in counts) and counts
 
-        return sum(started for _, started in json.loads(self.wait_until(agree)[1])["instances_started"])
+        return sum(started for _, started in self.wait_until(agree)[0])
 
     def call(self, method, request, node_id=None):
         """Call a node, or any running one, until the answer is not one that clients retry.
