@@ -11,6 +11,7 @@ import re
 import secrets
 import sys
 from collections.abc import Mapping
+from datetime import time
 from uuid import UUID
 
 import django
@@ -27,17 +28,23 @@ from django.urls import reverse  # noqa: E402
 
 from bench.api_inside import make_callers  # noqa: E402
 from bench.seed_organization import fill  # noqa: E402
+from billing.enums import BudgetAction, BudgetBasis  # noqa: E402
+from billing.pricing.periods import Period  # noqa: E402
+from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
+from billing.services import budgets, corrections, drafts  # noqa: E402
 from console.urls import urlpatterns  # noqa: E402
 from provisioning import access  # noqa: E402
 from provisioning.models import Backup, Operation  # noqa: E402
+from provisioning.services.starting_prices import publish_starting_prices  # noqa: E402
 from tenants import services, tokens  # noqa: E402
 from tenants.actor import Actor, PrincipalKind  # noqa: E402
+from tenants.db_time import database_now  # noqa: E402
 from tenants.models import Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
 
 MEMBERS, CREDENTIALS = 20, 5
-# These need an engine, a log archive in the backup store, or the demo. The root only redirects.
-_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|^/mailbox$|^/$")
+# These need an engine, a log archive in the backup store, or the demo. The root only redirects, and files are no pages.
+_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|^/mailbox$|^/$|/pdf$|/xml$|csv$")
 _ACCOUNT_PAGES = ("account_email", "account_change_password", "mfa_index", "usersessions_list")
 _HISTORY = """
 INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,
@@ -84,6 +91,7 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
     for_api = services.create_credential(actor=actor, name="script", scopes=[Permission.CLUSTERS_READ]).credential
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
+        "invoice_id": _add_billing(actor),
         "backup_id": backup.pk,
         "operation_id": Operation.objects.get(cluster_id=backup.cluster_id).pk,
         "membership_id": members[0].pk,
@@ -93,6 +101,19 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
         "secret_id": credentials[0].secrets.get().pk,
     }
     return values, {"credential_id": for_api.pk, "secret_id": for_api.secrets.get().pk}
+
+
+def _add_billing(actor: Actor) -> UUID:
+    """Add prices, a budget with an open question, and last month's invoice. Return that invoice's id."""
+    publish_starting_prices(currency=settings.BILLING_CURRENCY)
+    now = database_now()
+    thresholds = (Threshold(80, BudgetBasis.SPENT, BudgetAction.ASK),)
+    rules = BudgetRules(50_000, settings.BILLING_CURRENCY, thresholds, time(20), time(7), "UTC")
+    budgets.save_budget(actor=actor, rules=rules, now=now).thresholds.update(fired_at=now)
+    period, organization = Period.at(now).previous, actor.organization
+    corrections.add_adjustment(actor=actor, organization_id=organization, amount=1, reason="Help", now=period.since)
+    (draft,) = drafts.write_drafts(organization_ids=[organization], period=period, now=now, review_until=now)
+    return draft.pk
 
 
 def _paths(values: Mapping[str, object], api_values: Mapping[str, object]) -> dict[str, str]:
