@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import astuple, replace
 from datetime import UTC, datetime
 from uuid import UUID
@@ -13,10 +13,11 @@ from billing.models import UsageSpan
 from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, Forecast, price_forecast, project_usage
-from billing.pricing.rating import Charge, Terms, rate
+from billing.pricing.rating import Charge, rate
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.adjustments import load_late_charges, load_open_adjustments
+from billing.selectors.statements import measure_terms
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import measure_usage
 
@@ -36,7 +37,7 @@ def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[U
     history = load_history(organization_ids, start_of(now.astimezone(UTC).date()) - HISTORY, now)
     late, adjustments = load_late_charges(currencies, period, until=now), load_open_adjustments(currencies, period)
     forecasts = {}
-    for key, measured in _measure_terms(currencies, now).items():
+    for key, measured in measure_terms(currencies, period, until=now).items():
         rated = price_forecast(measured, project_usage(levels[key], history[key], now), now)
         amounts = (amount + _sum(late.get(key, [])) for amount in astuple(rated))
         forecasts[key] = Forecast(
@@ -70,15 +71,6 @@ def _load_levels(organization_ids: Collection[UUID]) -> dict[UUID, list[Usage]]:
     for span in UsageSpan.objects.filter(organization_id__in=organization_ids, until=None):
         levels[span.organization_id].append(Usage(span.resource_id, Meter(span.meter), span.size, span.level))
     return levels
-
-
-def _measure_terms(currencies: Mapping[UUID, str], now: datetime) -> dict[UUID, list[tuple[Terms, list[Usage]]]]:
-    """Return all terms of the month, also those that have not begun, each with its usage so far."""
-    all_terms = load_terms(currencies, Period.at(now))
-    begun = [(key, terms) for key in all_terms for terms in all_terms[key] if terms.since < now]
-    windows = [UsageWindow(key, terms.since, min(terms.until, now)) for key, terms in begun]
-    usage = {(it.organization_id, it.since): used for it, used in zip(windows, measure_usage(windows), strict=True)}
-    return {key: [(terms, usage.get((key, terms.since), [])) for terms in all_terms[key]] for key in all_terms}
 
 
 def estimate_saving(

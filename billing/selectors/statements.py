@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
 from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period
-from billing.pricing.rating import Charge, rate_month
-from billing.pricing.usage import UsageWindow
+from billing.pricing.rating import Charge, Terms, rate_month
+from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
 from billing.selectors.adjustments import load_late_charges, load_open_adjustments
 from billing.selectors.terms import load_terms
@@ -39,22 +38,24 @@ def compute_statements(
     """Return these organizations' statements as they stand now. The number of queries does not depend on theirs."""
     until = min(period.until, now.replace(microsecond=0))
     currencies = load_currencies(organization_ids, period)
-    begun = [
-        (organization_id, terms)
-        for organization_id, all_terms in load_terms(currencies, period).items()
-        for terms in all_terms
-        if terms.since < until
-    ]
-    windows = [UsageWindow(organization_id, terms.since, min(terms.until, until)) for organization_id, terms in begun]
-    parts = defaultdict(list)
-    for (organization_id, terms), usage in zip(begun, measure_usage(windows), strict=True):
-        parts[organization_id].append((terms, usage))
+    parts = measure_terms(currencies, period, until=until)
     statements = {
         key: MonthlyStatement(period, until, currency, list(rate_month(parts[key], until=until)))
         for key, currency in currencies.items()
     }
     _add_adjustments(statements, period, until)
     return statements
+
+
+def measure_terms(
+    currencies: Mapping[UUID, str], period: Period, *, until: datetime
+) -> dict[UUID, list[tuple[Terms, list[Usage]]]]:
+    """Return all terms of the month, also those that have not begun, each with its usage up to `until`."""
+    all_terms = load_terms(currencies, period)
+    begun = [(key, terms) for key in all_terms for terms in all_terms[key] if terms.since < until]
+    windows = [UsageWindow(key, terms.since, min(terms.until, until)) for key, terms in begun]
+    usage = {(it.organization_id, it.since): used for it, used in zip(windows, measure_usage(windows), strict=True)}
+    return {key: [(terms, usage.get((key, terms.since), [])) for terms in all_terms[key]] for key in all_terms}
 
 
 def _add_adjustments(statements: dict[UUID, MonthlyStatement], period: Period, until: datetime) -> None:
