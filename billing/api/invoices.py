@@ -14,9 +14,8 @@ from billing.selectors import invoices
 from billing.selectors.payments import load_payment_states
 from tenants.api.base import actor_in, page_response, page_serializer
 from tenants.api.queries import PageQuery
+from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView, accepts
-
-Shape = serializers.Serializer[Any]
 
 
 class InvoiceShape(Shape):

@@ -12,12 +12,11 @@ from rest_framework.response import Response
 from billing.pricing.usage import UNITS
 from billing.selectors.prices import current_prices
 from tenants.api.base import actor_in
+from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView
 
-Schema = serializers.Serializer[Any]
 
-
-class TierSchema(Schema):
+class TierSchema(Shape):
     """`price` for each `per` units beyond the first `above` units of a month."""
 
     above = serializers.IntegerField()
@@ -25,7 +24,7 @@ class TierSchema(Schema):
     per = serializers.IntegerField()
 
 
-class PriceRuleSchema(Schema):
+class PriceRuleSchema(Shape):
     """The price of one meter. Amounts are in the currency's minor unit."""
 
     meter = serializers.CharField(help_text="running_time, storage, backup_storage or instances.")
@@ -39,7 +38,7 @@ class PriceRuleSchema(Schema):
         return UNITS[rule.meter].name
 
 
-class CouponSchema(Schema):
+class CouponSchema(Shape):
     """A redeemed coupon. It takes off either a percentage, or an amount a month."""
 
     percent_off = serializers.IntegerField()
@@ -47,7 +46,7 @@ class CouponSchema(Schema):
     until = serializers.DateTimeField()
 
 
-class PriceListSchema(Schema):
+class PriceListSchema(Shape):
     """The prices that apply now, without tax. Amounts are in the currency's minor unit."""
 
     currency = serializers.CharField()
@@ -60,7 +59,7 @@ class PriceListSchema(Schema):
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
-class PricesSchema(Schema):
+class PricesSchema(Shape):
     """What the organization pays."""
 
     price_list = PriceListSchema(allow_null=True, help_text="Null if nothing costs anything.")

@@ -109,7 +109,7 @@ def overview(month: str | None) -> dict[str, Any]:
 
 def _build_rows(regions: dict[str, RegionRevenue], period: Period, now: datetime) -> list[RevenueRow]:
     names = dict(Region.objects.values_list("slug", "name")) | {NO_REGION: "Without usage"}
-    memory_mib = {size.slug: size.memory_mib * size.nodes for size in Size.objects.all()}
+    memory_mib = {size.slug: size.total_memory_mib for size in Size.objects.all()}
     costs, currency = find_region_costs(period), settings.BILLING_CURRENCY
     rows = []
     for slug in sorted(regions.keys() | costs.keys(), key=lambda slug: (slug == NO_REGION, slug)):
