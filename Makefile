@@ -204,6 +204,6 @@ format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff check --fix .
 
 lock: setup-development ## Regenerate the lock files (UPGRADE=1: with the newest versions)
-	for name in engine runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
+	for name in engine conformance runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	npm install --package-lock-only --ignore-scripts --no-audit --no-fund
