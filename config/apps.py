@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from django.apps import AppConfig
+from django.conf import settings
 from django.db.models.signals import post_migrate, pre_migrate
 
+from common import tracing
 from config import postgres_version, startup
 
 
@@ -14,8 +16,10 @@ class ConfigurationConfig(AppConfig):
     name = "config"
 
     def ready(self) -> None:
-        """Check the settings, and have `migrate` check the server."""
+        """Check the settings, have `migrate` check the server, and begin to send traces."""
         pre_migrate.connect(postgres_version.refuse_old_server)
         post_migrate.connect(postgres_version.add_missing_constraints)
         startup.check_engine_image()
         startup.warn_of_settings_without_effect()
+        if settings.TRACES_URL:
+            tracing.send_to(settings.TRACES_URL, percent=settings.TRACES_PERCENT)

@@ -7,17 +7,29 @@ import os
 import sys
 from typing import Any
 
-from celery import Celery, bootsteps
+from celery import Celery, Task, bootsteps
 from celery.signals import task_postrun, task_prerun, worker_init
 from django.conf import settings
 from django.db import close_old_connections
+from opentelemetry.trace import SpanKind
 
 from common import pulse
+from common.tracing import traced
 
 logger = logging.getLogger(__name__)
 
+
+class TracedTask(Task):  # type: ignore[type-arg] # only its stubs are generic
+    """Each run is a trace, without the task's arguments."""
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the task."""
+        with traced(self.name, SpanKind.CONSUMER):
+            return self.run(*args, **kwargs)
+
+
 os.environ.setdefault("DJANGO_SETTINGS_MODULE", "config.settings")
-app = Celery("flowplane")
+app = Celery("flowplane", task_cls=TracedTask)
 app.config_from_object("django.conf:settings", namespace="CELERY")
 app.autodiscover_tasks(["tenants", "provisioning"])
 

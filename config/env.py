@@ -68,6 +68,11 @@ class Environment:
         """Return a whole number, or None when the variable is not set."""
         return self.number(name) if self.text(name, None) is not None else None
 
+    def percent(self, name: str, default: int) -> int:
+        """Return a whole number from 0 to 100, which may end in %."""
+        expected = "a whole number from 0 to 100"
+        return self._parse(name, str(default), lambda text: int(text.rstrip("%")), expected, range(101).__contains__)
+
     def flag(self, name: str, default: str) -> bool:
         """Return True for `on` and False for `off`."""
         return self.one_of(name, ("on", "off"), default) == "on"

@@ -1,4 +1,4 @@
-"""Request ids, request metrics, and log lines that carry ids but no payload."""
+"""Request ids, metrics and spans, and log lines that carry ids but no payload."""
 
 from __future__ import annotations
 
@@ -11,12 +11,15 @@ import uuid
 from collections.abc import Callable
 from contextvars import ContextVar
 from datetime import UTC, datetime
+from http import HTTPStatus
 
 from django.conf import settings
 from django.core.exceptions import DisallowedHost
 from django.http import HttpRequest, HttpResponse
+from opentelemetry.trace import Span, SpanKind
 from prometheus_client import Histogram, disable_created_metrics
 
+from common.tracing import mark_failed, traced
 from config.view_paths import cluster_of
 
 REQUEST_ID_HEADER = "X-Request-Id"
@@ -103,7 +106,9 @@ class RequestMiddleware:
         privacy = is_private_var.set(cluster_of(request.path) is not None)
         started = time.monotonic()
         try:
-            response = self._get_response(request)
+            with traced("request", SpanKind.SERVER) as span:
+                response = self._get_response(request)
+                _describe_span(span, request, response.status_code)
             _record(request, response.status_code, time.monotonic() - started)
         finally:
             request_id_var.reset(token)
@@ -119,6 +124,21 @@ def _record(request: HttpRequest, status: int, seconds: float) -> None:
     REQUEST_SECONDS.labels(method, "operator/" if route.startswith("operator/") else route, status).observe(seconds)
     if settings.LOG_REQUESTS:
         logger.info("%s %s %d", method, route, status, extra={"seconds": round(seconds, 3)})
+
+
+def _describe_span(span: Span, request: HttpRequest, status: int) -> None:
+    method, route = _describe(request)
+    span.update_name(f"{method} /{route}")
+    span.set_attributes(
+        {
+            "http.request.method": method,
+            "http.route": f"/{route}",
+            "http.response.status_code": status,
+            "flowplane.request_id": request_id_var.get(),
+        }
+    )
+    if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+        mark_failed(span, str(status))
 
 
 def _describe(request: HttpRequest) -> tuple[str, str]:

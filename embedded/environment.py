@@ -52,6 +52,7 @@ OVERRIDABLE_SETTINGS = tuple(
         "TRUSTED_PROXIES",
         "LOG_FORMAT",
         "LOG_REQUESTS",
+        *("TRACES_URL", "TRACES_PERCENT"),
         "METRICS_TOKEN",
         "METRICS_TOKEN_FILE",
     )

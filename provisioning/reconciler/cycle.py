@@ -6,7 +6,10 @@ import logging
 import time
 import uuid
 
+from opentelemetry.trace import Span
+
 from common.errors import Permanent, Temporary
+from common.tracing import mark_failed, traced
 from provisioning import executor, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
@@ -37,6 +40,12 @@ logger = logging.getLogger(__package__)
 
 def reconcile_claimed(row: Cluster) -> bool:
     """Reconcile a claimed cluster and record the result. Return True if it needs a prompt follow-up."""
+    with traced("reconciliation") as span:
+        span.set_attribute("flowplane.cluster_id", str(row.pk))
+        return _reconcile(row, span)
+
+
+def _reconcile(row: Cluster, span: Span) -> bool:
     inputs = read.build_reconcile_input(row)
     if inputs.situation.is_observe_only:
         # Never act, whatever the desired state. If the region fails, users see the last observation with its age.
@@ -49,6 +58,10 @@ def reconcile_claimed(row: Cluster) -> bool:
         if row.worker_crashes >= MAX_WORKER_CRASHES
         else _observe_and_act(inputs, reconcile_id)
     )
+    span.set_attribute("flowplane.reconcile_id", reconcile_id)
+    span.set_attribute("flowplane.step", str(result.action.step) if result.action else "observed")
+    if result.error_code:
+        mark_failed(span, result.error_code)
     try:
         services.record_reconciliation(inputs, result)
     except Fenced:

@@ -124,6 +124,13 @@ def test_a_flag_is_on_or_off() -> None:
         environment(MFA="true").flag("MFA", "on")
 
 
+@pytest.mark.parametrize("value", ["101", "-1", "0.1", "all"])
+def test_a_percentage_may_have_its_sign(value: str) -> None:
+    assert environment(SHARE="10 %").percent("SHARE", 100) == 10
+    with pytest.raises(ImproperlyConfigured, match="from 0 to 100"):
+        environment(SHARE=value).percent("SHARE", 100)
+
+
 @pytest.mark.parametrize("value", ["26500", "26999-26500", "80-90", "65000-65536", "a-b"])
 def test_port_range_is_inclusive(value: str) -> None:
     assert environment(PORTS="26500-26501").port_range("PORTS", "1-2") == range(26500, 26502)

@@ -10,6 +10,7 @@ import pytest
 from embedded.engine import provide_engine
 from embedded.machine import running
 from embedded.scratch import temporary_folder
+from tests.collector import collecting
 from tests.e2e.stack import Stack, temporary_machine
 from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
 
@@ -28,7 +29,15 @@ def later_releases(machine):
 
 
 @pytest.fixture(scope="package")
-def stack() -> Iterator[Stack]:
+def collector():
+    """Receive the traces of the stack's own processes."""
+    with collecting() as collector, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("FLOWPLANE_TRACES_URL", collector.url)
+        yield collector
+
+
+@pytest.fixture(scope="package")
+def stack(collector) -> Iterator[Stack]:
     """Run PostgreSQL, Redis, web, worker, clock and watch under the supervisor. Teardown also stops the engines."""
     with (
         temporary_machine() as machine,

@@ -123,7 +123,7 @@ def kill_engine(stack: Stack, cluster_id: str) -> None:
     wait_for(lambda: None if stack.engines(cluster_id) else True, seconds=60, what="The engine's exit")
 
 
-def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path) -> None:
+def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
     with monitor_redis(stack.home) as monitor:
@@ -191,6 +191,10 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
     assert find_canaries({"route": "view/processes/<str:process_id>"}, files(stack.home.logs))
     metrics = requests.get(f"{stack.public_url}/metrics", timeout=60).content
     assert b"view/processes/<str:process_id>" in metrics
+    assert find_canaries({"route": "view/processes/<str:process_id>"}, collector.chunks())
+    assert find_canaries(control, collector.chunks())
+    tasks = {span.span_id for span in collector.spans("provisioning.reconcile")}
+    assert tasks & {span.parent_span_id for span in collector.spans("reconciliation")}
     # The engine's own log may name a key.
     key_only = {"instance key": view.instance_key}
     assert find_canaries(key_only, chain(postgres_dump(stack), monitor.chunks(), files(stack.home.logs))) == []
@@ -205,6 +209,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, tmp_path: Path
         *find_canaries(canaries, control_plane_files(stack.home)),
         *find_canaries(canaries, iter(logs)),
         *find_canaries(canaries | key_only, iter(bills)),
+        *find_canaries(canaries | key_only, collector.chunks()),
         *find_canaries(canaries | key_only, iter([("the metrics", metrics)])),
     ]
     assert found == []
