@@ -103,6 +103,13 @@ RELEASES = (
         upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0"),
         rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0"),
         downgrades_to=("1.3.0", "1.4.0"),
+        is_offered=False,
+    ),
+    ReleaseEntry(
+        "1.6.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
+        downgrades_to=("1.3.0", "1.4.0", "1.5.0"),
     ),
 )
 CURRENT_RELEASE = RELEASES[-1].version

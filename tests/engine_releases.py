@@ -13,6 +13,6 @@ def patch_release(steps: int) -> str:
 
 PREVIOUS_RELEASE = RELEASES[-2].version
 # The last commit of that release.
-PREVIOUS_COMMIT = "b0e75d8"
+PREVIOUS_COMMIT = "573375c"
 LATER_RELEASE = patch_release(1)
 BROKEN_RELEASE = patch_release(2)

@@ -1,3 +1,3 @@
 """An event-sourced BPMN engine that speaks the public gateway protocol."""
 
-__version__ = "1.5.0"
+__version__ = "1.6.0"

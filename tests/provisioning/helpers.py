@@ -107,6 +107,7 @@ CATALOGUE_MIGRATIONS = (
     "0027_engine_release_1_4",
     "0029_engine_release_1_4_downgrades",
     "0031_engine_release_1_5",
+    "0034_engine_release_1_6",
 )
 
 

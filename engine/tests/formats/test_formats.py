@@ -26,7 +26,14 @@ from tests.formats.recorded import (
 from tests.node.process import ROOT, NodeProcess
 
 # The last commit of each earlier release.
-RELEASES = {"1.0.0": "3d30b50", "1.1.0": "895fb7d", "1.2.0": "87cf293", "1.3.0": "4de1548", "1.4.0": "b0e75d8"}
+RELEASES = {
+    "1.0.0": "3d30b50",
+    "1.1.0": "895fb7d",
+    "1.2.0": "87cf293",
+    "1.3.0": "4de1548",
+    "1.4.0": "b0e75d8",
+    "1.5.0": "573375c",
+}
 
 
 def unpack(version, folder):
