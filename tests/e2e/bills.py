@@ -22,13 +22,18 @@ with numbers.lock_invoices():
 """
 
 
+def invoice_now(stack, customer, cluster_id):
+    """Return the invoice of this cluster's organization, with its lines."""
+    stack.manage("system", "shell", "-c", f"cluster_id = {cluster_id!r}{INVOICE_NOW}")
+    (invoice,) = customer.api("GET", "/billing/invoices")["items"]
+    return customer.api("GET", f"/billing/invoices/{invoice['id']}")
+
+
 def download_bills(stack, customer, cluster_id):
     """Return the usage, its exports and the invoice, each with its name. The PDF is returned as its text."""
     usage = customer.api("GET", "/billing/usage")
     assert usage["resources"][0]["quantities"]["instances"] > 0
-    stack.manage("system", "shell", "-c", f"cluster_id = {cluster_id!r}{INVOICE_NOW}")
-    (invoice,) = customer.api("GET", "/billing/invoices")["items"]
-    address = f"invoices/{invoice['id']}"
+    address = f"invoices/{invoice_now(stack, customer, cluster_id)['id']}"
     paths = ("usage", "usage/export.csv", "usage/focus.csv", address, f"{address}/xml", f"{address}/pdf")
     *files, (name, pdf) = ((path, customer.request("GET", f"/billing/{path}").content) for path in paths)
     return [*files, (name, "".join(page.extract_text() for page in PdfReader(BytesIO(pdf)).pages).encode())]

@@ -1,6 +1,5 @@
 """One cluster of three nodes under load, through the REST API. The tests run in order, and end with its bill."""
 
-import json
 import shutil
 import signal
 from contextlib import ExitStack
@@ -18,6 +17,7 @@ from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.secret import read_secret
 from provisioning.enums import StepKind
 from tests.e2e import canaries
+from tests.e2e.bills import invoice_now
 from tests.e2e.clusters import (
     LATER_RELEASES,
     await_cleanup,
@@ -40,13 +40,9 @@ Size.objects.create(
     slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
 )
 """
-METERED = """
-import json
-from django.db.models import Sum
-from billing.models import InstanceCount, InstanceGap
-counts = InstanceCount.objects.values_list("resource").annotate(Sum("instances"))
-gaps = [str(gap.resource_id) for gap in InstanceGap.objects.all()]
-print(json.dumps([{str(resource): instances for resource, instances in counts}, gaps]))
+GAPS = """
+from billing.models import InstanceGap
+print(*InstanceGap.objects.values_list("resource_id", flat=True))
 """
 
 
@@ -228,8 +224,9 @@ def test_deletion_leaves_nothing(stack, cluster, lifetime):
 
 
 def test_exactly_the_started_instances_are_billed(stack, cluster, started):
-    billed, gaps = json.loads(stack.manage("owner", "shell", "-c", METERED).splitlines()[-1])
+    lines = invoice_now(stack, cluster.customer, cluster.id)["lines"]
+    (shares,) = (line["usage"] for line in lines if line["meter"] == "instances")
 
     assert cluster.id in started
-    assert {cluster_id: billed.get(cluster_id) for cluster_id in started} == started
-    assert started.keys().isdisjoint(gaps)
+    assert {share["id"]: share["quantity"] for share in shares} == started
+    assert started.keys().isdisjoint(stack.manage("owner", "shell", "-c", GAPS).split())
