@@ -10,6 +10,8 @@ from typing import Final
 
 import msgspec
 
+from flowplane_engine.view.protocol import Tracing
+
 TICK_SECONDS: Final = 0.25
 # A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a
 # node that was stalled itself from suspecting all others.
@@ -50,6 +52,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         max_format: the highest data format that it reads.
         wall_ms: the time of its system clock.
         has_view: it runs the cluster's view.
+        tracing: how it traces instances. The others follow the view's node.
     """
 
     node_id: int
@@ -64,6 +67,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     max_format: int = 2
     wall_ms: int = 0
     has_view: bool = False
+    tracing: Tracing | None = None
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

@@ -243,6 +243,7 @@ class ClusterNode(Node):
             max_format=FORMAT,
             wall_ms=read_wall_ms(),
             has_view=self.serve_view is not None,
+            tracing=self.tracing.current,
         )
 
     async def _tick(self) -> None:
@@ -271,6 +272,8 @@ class ClusterNode(Node):
         if heartbeat.node_id == self.layout.node_id:
             return
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
+        if heartbeat.node_id == VIEW_NODE:
+            self.tracing.follow(heartbeat.tracing)
         previous = self._peers.hear(heartbeat)
         if previous is None or previous.token != heartbeat.token:
             logger.info("node_seen node=%d version=%s", heartbeat.node_id, heartbeat.version)

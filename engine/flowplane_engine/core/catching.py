@@ -124,10 +124,13 @@ class EventCatcher:
                 self._interrupt(owner)
             tokens.complete(tokens.place(parent, element), variables)
 
-    def start_instance(self, element: Element, variables: bytes, correlation_key: str = "") -> ElementInstance:
-        """Start a process instance at a start event that has occurred."""
+    def start_instance(
+        self, element: Element, variables: bytes, correlation_key: str = "", traceparent: str = ""
+    ) -> ElementInstance:
+        """Start a process instance at a start event that has occurred. `traceparent` is the caller's."""
         tokens = self._tokens
-        started = tokens.start(element.process, correlation_key=correlation_key)
+        traceparent = tokens.choose_traceparent(variables, traceparent)
+        started = tokens.start(element.process, correlation_key=correlation_key, traceparent=traceparent)
         start = tokens.place(started, element)
         tokens.take_results(start, variables)
         if element.outputs:

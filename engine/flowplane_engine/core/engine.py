@@ -58,6 +58,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.tracing import Tracer
     from flowplane_engine.dmn.evaluation import Evaluation
     from flowplane_engine.dmn.model import Decision
 
@@ -119,6 +120,10 @@ class Engine:
     def sent_requests(self) -> int:
         """How many requests to other partitions this engine has emitted."""
         return self._tokens.sent_requests
+
+    def set_tracer(self, tracer: Tracer | None) -> None:
+        """Trace the instances that start from now on, or none."""
+        self._tokens.tracer = tracer
 
     def take_events(self) -> list[Event]:
         """Return and clear the events emitted since the last call."""
@@ -316,8 +321,9 @@ class Engine:
         version: int = -1,
         process_key: int = 0,
         start_at: Sequence[str] = (),
+        traceparent: str = "",
     ) -> ElementInstance:
-        """Start an instance, at its start event or at the elements named."""
+        """Start an instance, at its start event or at the elements named. `traceparent` is the caller's."""
         process = self._deployments.find_process(process_id, version, process_key)
         if process.root.start is None and not start_at:
             raise CommandRejected(
@@ -326,7 +332,9 @@ class Engine:
                 "a message, timer, signal or condition starts it.",
             )
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
-        instance = self._tokens.start(process, variables)
+        instance = self._tokens.start(
+            process, variables, traceparent=self._tokens.choose_traceparent(variables, traceparent)
+        )
         if paths:
             self._tokens.steps.append((instance, Step.BEGIN))
         else:
@@ -395,6 +403,11 @@ class Engine:
     def activate_jobs(self, type: str, limit: int, timeout_ms: int, worker: str = "") -> list[Job]:  # noqa: A002
         """Activate up to `limit` jobs for a worker until the timeout."""
         return self._jobs.activate(type, limit, timeout_ms, worker)
+
+    def job_headers(self, job: Job) -> bytes:
+        """Return the headers for a job's worker as JSON."""
+        tracer = self._tokens.tracer
+        return job.headers if tracer is None else tracer.add_header(job)
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
         """Return a job's variables as JSON: all of them, or those named."""
@@ -476,18 +489,21 @@ class Engine:
         variables: bytes = NO_VARIABLES,
         ttl_ms: int = 0,
         message_id: str = "",
+        traceparent: str = "",
     ) -> int:
         """Publish a message and return its key. It is buffered for `ttl_ms` for later subscribers.
 
         The message must belong to this partition (`core.partitioning`).
         """
-        key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id)
+        key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id, traceparent)
         self._execution.run()
         return key
 
-    def correlate_message(self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES) -> Correlation:
+    def correlate_message(
+        self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES, traceparent: str = ""
+    ) -> Correlation:
         """Give a message to those on this partition who wait for it now. `deliver_message` reaches the others."""
-        correlation = self._messages.correlate_now(name, correlation_key, variables)
+        correlation = self._messages.correlate_now(name, correlation_key, variables, traceparent)
         self._execution.run()
         return correlation
 

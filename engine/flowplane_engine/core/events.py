@@ -69,7 +69,8 @@ class ProcessDeployed(Event, tag=1):
 class InstanceStarted(Event, tag=2):
     """A process instance. `parent_key` is the call activity that started it, or 0.
 
-    A `correlation_key` is locked while the instance runs: a message with it starts no second one.
+    A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
+    `traceparent`, see `core.tracing`.
     """
 
     key: int
@@ -77,6 +78,7 @@ class InstanceStarted(Event, tag=2):
     parent_key: int
     started_at: int
     correlation_key: str = ""
+    traceparent: str = ""
 
 
 class ElementEntered(Event, tag=3):
@@ -251,7 +253,7 @@ class WaitEnded(Event, tag=22):
 
 
 class MessagePublished(Event, tag=23):
-    """A message, kept until it expires."""
+    """A message, kept until it expires. `traceparent` is its caller's, for the instances that it starts."""
 
     key: int
     name: str
@@ -259,6 +261,7 @@ class MessagePublished(Event, tag=23):
     variables: bytes
     expires_at: int
     message_id: str = ""
+    traceparent: str = ""
 
 
 class MessageCorrelated(Event, tag=24):

@@ -259,7 +259,8 @@ class Execution:
 
         def start() -> None:
             variables = documents.visible_document(instance) if call.passes_all_variables else instance.variables
-            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key))
+            traceparent = instance.process_instance.traceparent
+            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 
         return start
 

@@ -70,6 +70,7 @@ class ElementInstance:
         kept: activities that completed in here and can be compensated.
         is_compensating: a completed activity that is active again, to be undone.
         correlation_key: of the message that started this process instance.
+        traceparent: of a process instance; see `core.tracing`.
     """
 
     __slots__ = (
@@ -93,6 +94,7 @@ class ElementInstance:
     loop = _RareField[LoopProgress | None](None)
     kept = _RareField(NO_INSTANCES)
     correlation_key = _RareField("")
+    traceparent = _RareField("")
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
         self.key = key
@@ -353,7 +355,16 @@ Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
 class Message:
     """A published message. `received_by` lists the processes that it was correlated with."""
 
-    __slots__ = ("correlation_key", "expires_at", "key", "message_id", "name", "received_by", "variables")
+    __slots__ = (
+        "correlation_key",
+        "expires_at",
+        "key",
+        "message_id",
+        "name",
+        "received_by",
+        "traceparent",
+        "variables",
+    )
 
     def __init__(
         self, key: int, name: str, correlation_key: str, variables: bytes, expires_at: int, message_id: str
@@ -365,3 +376,4 @@ class Message:
         self.expires_at = expires_at
         self.message_id = message_id
         self.received_by: tuple[str, ...] = ()
+        self.traceparent = ""

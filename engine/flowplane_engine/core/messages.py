@@ -21,6 +21,7 @@ from flowplane_engine.core.limits import find_excess
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverMessage, ReturnMessage, Subscribe
+from flowplane_engine.core.tracing import clean_traceparent
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
@@ -44,7 +45,9 @@ class MessageBroker:
         self._state = tokens.state
         self._catcher = catcher
 
-    def publish(self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str) -> int:
+    def publish(
+        self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
+    ) -> int:
         """Publish and correlate a message, and return its key.
 
         Raises:
@@ -64,13 +67,21 @@ class MessageBroker:
             *(wait.process_id for wait in state.remote_subscriptions.get((name, correlation_key), {}).values()),
             *state.message_starts.get(name, ()),
         }
-        message = self._add(name, correlation_key, variables, len(processes), ttl_ms=ttl_ms, message_id=message_id)
+        message = self._add(
+            name,
+            correlation_key,
+            variables,
+            len(processes),
+            ttl_ms=ttl_ms,
+            message_id=message_id,
+            traceparent=traceparent,
+        )
         self._offer(message, processes)
         if ttl_ms <= 0:
             self._tokens.emit(MessageExpired(message.key))
         return message.key
 
-    def correlate_now(self, name: str, correlation_key: str, variables: bytes) -> Correlation:
+    def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
         state, topic = self._state, (name, correlation_key)
         waiting = {wait.process_id for wait in state.message_subscriptions.get(topic, {}).values()}
@@ -81,7 +92,7 @@ class MessageBroker:
         processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
         if not processes and not remote:
             return Correlation(0, [], [])
-        message = self._add(name, correlation_key, variables, len(processes))
+        message = self._add(name, correlation_key, variables, len(processes), traceparent=traceparent)
         instance_keys = self._offer(message, processes)
         self._tokens.emit(MessageExpired(message.key))
         return Correlation(message.key, instance_keys, list(remote.values()))
@@ -104,11 +115,14 @@ class MessageBroker:
         *,
         ttl_ms: int = 0,
         message_id: str = "",
+        traceparent: str,
     ) -> Message:
         if excess := find_excess(variables, receivers):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
         key, expires_at = self._state.next_key(), self._state.now + max(ttl_ms, 0)
-        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id))
+        may_begin_trace = self._tokens.tracer is not None and name in self._state.message_starts
+        traceparent = clean_traceparent(traceparent) if may_begin_trace else ""
+        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent))
         return self._state.messages[key]
 
     def _offer(self, message: Message, processes: set[str]) -> list[int]:
@@ -153,7 +167,9 @@ class MessageBroker:
         if process.id in message.received_by or is_locked:
             return []
         self._mark_received(message, process.id)
-        return [self._catcher.start_instance(start, message.variables, message.correlation_key).key]
+        return [
+            self._catcher.start_instance(start, message.variables, message.correlation_key, message.traceparent).key
+        ]
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 
@@ -220,7 +236,15 @@ class MessageBroker:
             self.unsubscribe(key, message.name, message.correlation_key)
         self._tokens.send(
             partition_of_key(key),
-            DeliverMessage(key, process_id, message.key, message.name, message.correlation_key, message.variables),
+            DeliverMessage(
+                key,
+                process_id,
+                message.key,
+                message.name,
+                message.correlation_key,
+                message.variables,
+                message.traceparent,
+            ),
         )
         return True
 
@@ -231,6 +255,7 @@ class MessageBroker:
         message = self._state.messages.get(delivery.message_key)
         if message is None:
             message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, 0, "")
+            message.traceparent = delivery.traceparent
         else:
             self._tokens.emit(MessageReturned(message.key, delivery.process_id))
         self._offer(message, {delivery.process_id})

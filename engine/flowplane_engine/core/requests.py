@@ -50,6 +50,7 @@ class DeliverMessage(_Request, tag=4):
     name: str
     correlation_key: str
     variables: bytes
+    traceparent: str = ""
 
 
 class ReturnMessage(_Request, tag=5):

@@ -55,7 +55,14 @@ def save_state(state: State) -> bytes:
             rows.pack(map(_wait_row, state.waits.values())),
             rows.pack(
                 rows.MessageRow(
-                    m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id, m.received_by
+                    m.key,
+                    m.name,
+                    m.correlation_key,
+                    m.variables,
+                    m.expires_at,
+                    m.message_id,
+                    m.received_by,
+                    m.traceparent,
                 )
                 for m in state.messages.values()
             ),
@@ -101,6 +108,7 @@ def _instance_row(instance: ElementInstance, kept_in: int = 0) -> rows.InstanceR
         instance.is_compensating,
         instance.correlation_key,
         kept_in,
+        instance.traceparent,
     )
 
 
@@ -153,7 +161,7 @@ def load_state(data: bytes) -> State:
         wait.owner.waits += (wait,)
     for m in rows.unpack(tables.messages, rows.MESSAGES):
         message = Message(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
-        message.received_by = m.received_by
+        message.received_by, message.traceparent = m.received_by, m.traceparent
         state.messages[m.key] = message
     state.last_key, state.now, state.started_by_hour = tables.last_key, tables.now, tables.started_by_hour
     state.restore_indexes()
@@ -172,6 +180,8 @@ def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
         instance.position = row.position
         instance.entered_children, instance.arrived_flows = row.entered_children, row.arrived_flows
         instance.is_compensating, instance.correlation_key = row.is_compensating, row.correlation_key
+        if row.traceparent:
+            instance.traceparent = row.traceparent
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
         if row.kept_in:

@@ -56,6 +56,7 @@ class InstanceRow(_Row):
     is_compensating: bool = False
     correlation_key: str = ""
     kept_in: int = 0
+    traceparent: str = ""
 
 
 class JobRow(_Row, tag_field="kind", tag=1):
@@ -144,6 +145,7 @@ class MessageRow(_Row):
     expires_at: int
     message_id: str
     received_by: tuple[str, ...]
+    traceparent: str = ""
 
 
 class PartitionRow(_Row):

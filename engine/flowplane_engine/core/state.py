@@ -184,6 +184,8 @@ class State:
         process = self.processes[event.process_key]
         parent = self.instances[event.parent_key] if event.parent_key else None
         instance = self._add_instance(event.key, process.root, parent)
+        if event.traceparent:
+            instance.traceparent = event.traceparent
         if event.correlation_key:
             instance.correlation_key = event.correlation_key
             self.locked_keys[process.id, event.correlation_key] = event.key
@@ -397,6 +399,7 @@ class State:
         message = Message(
             event.key, event.name, event.correlation_key, event.variables, event.expires_at, event.message_id
         )
+        message.traceparent = event.traceparent
         self.messages[event.key] = message
         self._index_message(message)
         self._add_due(event.expires_at, event.key)

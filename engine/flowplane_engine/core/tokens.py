@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance, Wait
     from flowplane_engine.core.requests import PartitionRequest
     from flowplane_engine.core.state import State
+    from flowplane_engine.core.tracing import Tracer
 
 # Characters of an incident's message, which may quote what a client has sent.
 MAX_MESSAGE_LENGTH = 10_000
@@ -61,6 +62,7 @@ class Tokens:
 
     def __init__(self, state: State) -> None:
         self.state = state
+        self.tracer: Tracer | None = None
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
         self.steps: deque[tuple[ElementInstance, Step]] = deque()
@@ -120,13 +122,23 @@ class Tokens:
 
     # Instances ------------------------------------------------------------------------------------------------------
 
+    def choose_traceparent(self, variables: bytes, header: str) -> str:
+        """Return the `traceparent` of the top-level instance that starts next."""
+        return "" if self.tracer is None else self.tracer.choose_traceparent(self.state.next_key(), variables, header)
+
     def start(
-        self, process: Process, variables: bytes = NO_VARIABLES, *, parent_key: int = 0, correlation_key: str = ""
+        self,
+        process: Process,
+        variables: bytes = NO_VARIABLES,
+        *,
+        parent_key: int = 0,
+        correlation_key: str = "",
+        traceparent: str = "",
     ) -> ElementInstance:
         """Start a process instance, without a token in it."""
         state = self.state
         key = state.next_key()
-        self.emit(InstanceStarted(key, process.key, parent_key, state.now, correlation_key))
+        self.emit(InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent))
         if variables != NO_VARIABLES:
             self.write(key, variables)
         return state.instances[key]

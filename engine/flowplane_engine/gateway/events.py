@@ -20,6 +20,7 @@ from flowplane_engine.gateway.own_protocol import (
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rpc import RpcStatus
+from flowplane_engine.rpc.trace_context import TRACEPARENT
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
@@ -43,13 +44,18 @@ class EventCalls:
             read_variables(request.variables),
             limit_duration(request.timeToLive),
             request.messageId,
+            TRACEPARENT.get(),
         )
         return gateway.PublishMessageResponse(key=key, tenantId=DEFAULT_TENANT)
 
     async def correlate_message(self, request: MessageCorrelation) -> Receivers:
         """Give a message to those on this partition who wait for it, and name those on other partitions."""
         correlation = await self._partition.submit(
-            self._partition.engine.correlate_message, request.name, request.correlation_key, request.variables
+            self._partition.engine.correlate_message,
+            request.name,
+            request.correlation_key,
+            request.variables,
+            TRACEPARENT.get(),
         )
         return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)
 

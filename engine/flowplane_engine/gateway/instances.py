@@ -21,6 +21,7 @@ from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, Instanc
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.rpc.trace_context import TRACEPARENT
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
@@ -194,4 +195,5 @@ def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, A
         "process_key": request.processDefinitionKey,
         "variables": read_variables(request.variables),
         "start_at": [instruction.elementId for instruction in request.startInstructions],
+        "traceparent": TRACEPARENT.get(),
     }

@@ -155,7 +155,7 @@ class JobCalls:
                 processDefinitionKey=process.key,
                 elementId=job.owner.element.id,
                 elementInstanceKey=job.owner.key,
-                customHeaders=job.headers.decode(),
+                customHeaders=partition.engine.job_headers(job).decode(),
                 worker=worker,
                 retries=job.retries,
                 deadline=job.deadline,

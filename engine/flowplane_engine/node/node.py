@@ -16,6 +16,7 @@ from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.ready_jobs import ReadyJobs
 from flowplane_engine.node.records import UnknownRecord
+from flowplane_engine.node.tracing import TracingSwitch
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -58,6 +59,7 @@ class Node(ABC):
         self.capacity = capacity
         self.carrier = Carrier(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
+        self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None

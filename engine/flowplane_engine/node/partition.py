@@ -18,6 +18,7 @@ from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance
 from flowplane_engine.core.events import Event
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.state import State
+from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
 from flowplane_engine.node.failures import describe_failure
@@ -114,12 +115,14 @@ class Partition:
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         find_common_format: returns the highest data format that all running nodes read.
+        tracer: None while the cluster exports no traces.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, has_rivals: bool = False) -> None:
         """`has_rivals`: another node may have taken over, which this one learns only by an append."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.find_common_format: Callable[[], int] = lambda: FORMAT
+        self.tracer: Tracer | None = None
         self._has_rivals = has_rivals
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
@@ -241,6 +244,7 @@ class Partition:
         self.check_leading()
         engine = self.engine
         engine.set_time(self._clock.read_ms())
+        engine.set_tracer(self.tracer)
         complete_events = len(engine.events)
         self.counts.commands += 1
         try:

@@ -68,6 +68,8 @@ class ViewHost:
         self._stored = Stored()
         self._heard_at = 0.0
         self._questions = 0
+        if not settings.has_view:
+            node.tracing.follow(None)
         if self._is_here:
             node.serve_view = self._serve_peer
             for replica in node.replicas.values():
@@ -119,8 +121,12 @@ class ViewHost:
                     self._is_needed = True
                     self._has_news.set()
                     await self._is_connected.wait()
-                request.progress = self._describe_progress()
-                return protocol.read_answer(await self._channel.ask(protocol.encode(request)))
+                channel, request.progress = self._channel, self._describe_progress()
+                answer = protocol.read_answer(await channel.ask(protocol.encode(request)))
+                if isinstance(request, Question) and request.method != "GET" and request.target.startswith("exports"):
+                    # The client's next instance must find tracing on or off.
+                    await self._report_once(channel)
+                return answer
         except ChannelClosed:
             self._has_news.set()
             raise
@@ -213,12 +219,17 @@ class ViewHost:
             cluster=re.sub("/[0-9]+$", "", settings.audience) or str(settings.data.resolve()),
         )
 
+    async def _report_once(self, channel: Channel) -> Progress:
+        progress = self._describe_progress()
+        self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+        self._node.tracing.follow(self._stored.tracing)
+        return progress
+
     async def _report_progress(self, channel: Channel) -> None:
         while True:
             self._has_news.clear()
-            progress = self._describe_progress()
             async with asyncio.timeout(_SILENCE_SECONDS):
-                self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+                progress = await self._report_once(channel)
             self._channel, self._heard_at = channel, time.monotonic()
             self._is_connected.set()
             for replica in self._node.replicas.values():

@@ -15,6 +15,7 @@ from flowplane_engine.rest.request import RestRequest
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.dispatch import explain_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
+from flowplane_engine.rpc.trace_context import TRACEPARENT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -93,6 +94,7 @@ class RestService:
         return partial(self._respond, route, key, head)
 
     async def _respond(self, route: str, key: int, head: HttpHead, content: bytes) -> HttpResponse:
+        TRACEPARENT.set(head.traceparent)
         try:
             result = await ROUTES[route](RestRequest(key, head.content_type, content, self._handlers, self._topology))
             if result is None:

@@ -12,6 +12,7 @@ from flowplane_engine.rpc.headers import encode_http_response
 from flowplane_engine.rpc.messages import parse_request
 from flowplane_engine.rpc.sender import Sender
 from flowplane_engine.rpc.status import RpcError, RpcStatus
+from flowplane_engine.rpc.trace_context import TRACEPARENT
 
 LOG = logging.getLogger(__name__)
 
@@ -30,6 +31,9 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
         return
     request = parse_request(call.body, call.head.encoding, method.request_type, limit_bytes)
     call.body = b""
+    # Each call has a task of its own, so no other one sees this.
+    if call.head.traceparent:
+        TRACEPARENT.set(call.head.traceparent)
     if method.is_streaming:
         await _send_responses(call, sender, method.handler(request))
     else:

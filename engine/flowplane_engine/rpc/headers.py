@@ -57,6 +57,7 @@ class RequestHead:
     path: str
     authorization: str = ""
     encoding: str = "identity"
+    traceparent: str = ""
     content_length: int | None = None
     # Set for a request that is not a gRPC call.
     http: HttpHead | None = None
@@ -158,6 +159,7 @@ def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHe
         path=path.decode("latin-1"),
         authorization=found.get(b"authorization", b"").decode("latin-1"),
         encoding=found.get(b"grpc-encoding", b"identity").decode("latin-1"),
+        traceparent=found.get(b"traceparent", b"").decode("latin-1"),
         content_length=None if content_length is None else int(content_length),
         http=None if is_call else HttpHead.read(method, path, found),
         refusal=refusal,

@@ -23,11 +23,12 @@ class HttpHead:
     authorization: str = ""
     content_type: str = ""
     origin: str = ""
+    traceparent: str = ""
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
         """Return the head of a request whose header names are in lower case."""
-        values = (fields.get(name, b"") for name in (b"authorization", b"content-type", b"origin"))
+        values = (fields.get(name, b"") for name in (b"authorization", b"content-type", b"origin", b"traceparent"))
         return cls(*(text.decode("latin-1") for text in (method, target, *values)))
 
 

@@ -61,16 +61,25 @@ class Progress(msgspec.Struct, tag=True):
     spare_bytes: int
 
 
+class Tracing(msgspec.Struct, frozen=True):
+    """What nodes need to know of an export of traces. `cluster` is that of the view's settings."""
+
+    cluster: str
+    sampling: float
+
+
 class Stored(msgspec.Struct):
     """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log.
 
     Attributes:
         attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
+        tracing: None without an export of traces.
     """
 
     state: str = "starting"
     positions: dict[int, int] = {}
     attention: int | None = None
+    tracing: Tracing | None = None
 
 
 class Sightings(msgspec.Struct, tag=True):

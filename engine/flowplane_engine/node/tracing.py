@@ -1,0 +1,61 @@
+"""Whether this node traces instances. The view decides that, and each node keeps its last word in a file."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.tracing import Tracer
+from flowplane_engine.files import write_durably
+from flowplane_engine.node.versions import Origin
+from flowplane_engine.view.protocol import Tracing
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from pathlib import Path
+
+    from flowplane_engine.node.partition import Partition
+
+logger = logging.getLogger(__name__)
+
+_FILE: Final = "tracing.json"
+
+
+class TracingSwitch:
+    """Gives the partitions their tracer.
+
+    Attributes:
+        current: None while the cluster has no export of traces.
+    """
+
+    def __init__(self, folder: Path, partitions: Collection[Partition]) -> None:
+        self._file = folder / _FILE
+        self._timeline = Origin.read(folder).timeline
+        self._partitions = partitions
+        self._use(self._read())
+
+    def follow(self, tracing: Tracing | None) -> None:
+        """Trace as the view says, from now on and after a restart."""
+        if tracing == self.current:
+            return
+        self._use(tracing)
+        try:
+            write_durably(self._file, msgspec.json.encode(tracing))
+        except OSError as error:
+            logger.warning("tracing_not_stored reason=%s", error.strerror)
+
+    def _read(self) -> Tracing | None:
+        try:
+            tracing: Tracing | None = msgspec.json.decode(self._file.read_bytes(), type=Tracing | None)
+        except (OSError, ValueError):
+            # The view says it again.
+            return None
+        return tracing
+
+    def _use(self, tracing: Tracing | None) -> None:
+        self.current = tracing
+        tracer = None if tracing is None else Tracer(tracing.cluster, self._timeline, tracing.sampling)
+        for partition in self._partitions:
+            partition.tracer = tracer
