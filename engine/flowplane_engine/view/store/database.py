@@ -80,6 +80,14 @@ _INDEXES: Final = {
     "topics_by_time": "topics (seen_at)",
 }
 _LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
+# What the spans of sampled instances need. These are no part of the layout, so adding them has cost no file its history.
+TRACE_TABLES: Final = {
+    "traced_instances": "(instance INTEGER PRIMARY KEY, traceparent TEXT)",
+    # In the order in which they ended. A compensation changes the element's own `parent`, `state` and `ended_at`.
+    "unsent_spans": """(number INTEGER PRIMARY KEY AUTOINCREMENT, instance INT, element INT, parent INT, state TEXT,
+        ended_at INT, noted_at INT, UNIQUE (instance, element))""",
+    "failed_attempts": "(instance INT, element INT, failed_at INT, worker TEXT, retries INT)",
+}
 _SETTINGS: Final = """
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
@@ -96,6 +104,9 @@ def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
     """Open the file. Its tables start empty unless they hold this origin's log in this release's layout."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
+    for name, columns in TRACE_TABLES.items():
+        database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
+    database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")
     identity = f"{_LAYOUT} {origin}"
     if database.execute("SELECT identity FROM source").fetchall() != [(identity,)]:
         clear_tables(database)
@@ -122,6 +133,8 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE TABLE {name} {columns}")
         for name, columns in _INDEXES.items():
             database.execute(f"CREATE INDEX {name} ON {columns}")
+        for name in TRACE_TABLES:
+            database.execute(f"DELETE FROM {name}")
     shrink_file(database)
 
 

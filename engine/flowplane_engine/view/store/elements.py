@@ -11,6 +11,7 @@ from flowplane_engine.core import events as e
 from flowplane_engine.core.variables import split
 from flowplane_engine.view.store.definitions import Definitions, Role
 from flowplane_engine.view.store.tallies import Change, Tallies
+from flowplane_engine.view.store.traces import Traces
 
 if TYPE_CHECKING:
     import sqlite3
@@ -36,6 +37,7 @@ class Elements:
         self.is_restoring = False
         self.tallies = Tallies()
         self.definitions = Definitions(database)
+        self.traces = Traces(database)
         self._database = database
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -86,6 +88,7 @@ class Elements:
             (event.key, event.process_key, process_id, self.now, event.parent_key or None, root, self.is_restoring),
         )
         self._add(event.key, event.key, None, step, 0)
+        self.traces.add_instance(event)
         self.tallies.count(Change.STARTED, process_id, self.now)
 
     def _enter(self, event: e.ElementEntered) -> None:
@@ -110,12 +113,15 @@ class Elements:
 
     def _leave(self, event: e.ElementLeft) -> None:
         key, now, execute = event.key, self.now, self._execute
-        step_id = self.locate(key)[1]
+        instance, step_id = self.locate(key)
+        assert instance is not None
         del self._places[key]
         step, is_terminated = self.definitions.find_step(step_id), event.how is e.Exit.TERMINATED
         query = "SELECT waiting_since FROM elements WHERE key = ?"
         since = execute(query, (key,)).fetchone()[0] if step.role in _TIMED_ROLES else None
         state = "terminated" if is_terminated else "completed"
+        if not self.is_restoring:
+            self.traces.end_span(instance, key, state, now)
         execute("UPDATE elements SET state = ?, ended_at = ? WHERE key = ? AND ended_at IS NULL", (state, now, key))
         execute("DELETE FROM waits WHERE owner = ?", (key,))
         if since is None:

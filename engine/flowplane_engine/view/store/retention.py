@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view.store.database import measure_bytes, shrink_file, transaction
+from flowplane_engine.view.store.database import TRACE_TABLES, measure_bytes, shrink_file, transaction
 from flowplane_engine.view.store.tallies import ADD_PACE
 from flowplane_engine.view.times import DAY, HOUR
 
@@ -69,6 +69,9 @@ def _delete_instances(database: sqlite3.Connection, outcome: str, before: int) -
         for table in ("elements", "variables", "incidents"):
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
         database.executemany("DELETE FROM instances WHERE key = ?", keys)
+        # Afterwards, so that an export can count the instances whose spans it loses.
+        for table in TRACE_TABLES:
+            database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
     return bool(keys)
 
 

@@ -87,6 +87,8 @@ class Waits:
         state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)
+        if not self._elements.is_restoring:
+            self._elements.traces.add_failure(event, self._elements.now)
         if event.message:
             query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
