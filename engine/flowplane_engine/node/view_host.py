@@ -63,7 +63,7 @@ class ViewHost:
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
         # Webhooks and exports may have work, even if nothing is deployed.
-        self._is_needed = any((settings.data / it).exists() for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE))
+        self._is_needed = any(any(settings.data.glob(it)) for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILES))
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0

@@ -12,7 +12,7 @@ MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
-EXPORTS_FILE: Final = "exports.json"
+EXPORTS_FILES: Final = "exports*.json"
 SIGHTING_SECONDS: Final = 5.0
 
 

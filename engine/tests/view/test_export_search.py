@@ -6,8 +6,9 @@ from datetime import UTC, datetime
 
 import httpx
 import pytest
-from flowplane_engine.view.exports import exporter, records
+from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.exports.destination import ExportFailed
+from flowplane_engine.view.exports.rows import records
 from flowplane_engine.view.store import retention
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 from flowplane_engine.view.exports import exporter
+from flowplane_engine.view.exports.search.server import SearchServer
 from flowplane_engine.view.store import retention
 from tests.view.opensearch.exported import ExportScenario
 from tests.view.opensearch.proxy import Proxy
@@ -114,7 +115,7 @@ def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):
 
 def test_a_bug_in_an_export_is_a_failure_whose_message_is_not_logged(scenario, monkeypatch, caplog):
     scenario.create_export(DESTINATION)
-    monkeypatch.setattr(exporter.SearchServer, "prepare", lambda _: int("private"))
+    monkeypatch.setattr(SearchServer, "prepare", lambda _: int("private"))
     with pytest.raises(exporter.ExportFailed, match="unexpectedly"):
         scenario.export()
     assert (scenario.describe()["state"], "private" in caplog.text) == ("failing", False)

@@ -61,7 +61,7 @@ def _describe_webhook(request: ViewRequest, webhook: Webhook) -> Json:
         "id": webhook.id,
         "name": webhook.name,
         # With many services, whoever knows the path may post there.
-        "origin": f"https://{parse_url(webhook.url).authority}",
+        "origin": parse_url(webhook.url).origin,
         "reasons": webhook.all_reasons,
         "processes": webhook.processes,
         "created_at": to_datetime(webhook.created_at),

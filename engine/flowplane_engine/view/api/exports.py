@@ -3,23 +3,18 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
 
 from flowplane_engine.view.api.request import Input, Refused, Scope, not_found, writing
-from flowplane_engine.view.exports.exports import Export
-from flowplane_engine.view.exports.search.settings import SearchSettings
-from flowplane_engine.view.outbound.addresses import check_url
+from flowplane_engine.view.exports.kinds import KINDS
 from flowplane_engine.view.times import to_datetime
 
 if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json, Routes, ViewRequest
+    from flowplane_engine.view.exports.export import Export
     from flowplane_engine.view.exports.exporter import Exporter
-
-
-class _NewExport(Input, kw_only=True):
-    kind: Literal["search"]
-    destination: SearchSettings
-    includes_variables: bool = False
 
 
 def _describe(exporter: Exporter) -> Json:
@@ -27,7 +22,7 @@ def _describe(exporter: Exporter) -> Json:
     return {
         "id": export.id,
         "kind": export.kind,
-        "destination": export.destination.describe(),
+        **export.describe(),
         "includes_variables": export.includes_variables,
         "created_at": to_datetime(export.created_at),
         **exporter.describe(),
@@ -40,28 +35,35 @@ def _list_exports(request: ViewRequest) -> Json:
     return {"items": items, "total": len(items)}
 
 
-def _create_export(request: ViewRequest) -> Json:
-    body, view = request.read_body(_NewExport), request.view
-    # Whoever names the destination can read there.
-    request.require(Scope.READ)
-    if body.includes_variables:
-        request.require(Scope.READ_VARIABLES)
+def _read_export(request: ViewRequest) -> Export:
+    members = request.read_body(dict[str, Any])
+    if (kind := KINDS.get(str(members.get("kind")))) is None:
+        raise Refused(f"The body is not valid: `kind` must be one of {', '.join(KINDS)}.")
+    known = {"kind", *kind.__struct_fields__} - {*kind.own_fields}
+    if unknown := sorted(members.keys() - known):
+        raise Refused(f"The body is not valid: this kind of export has no field `{unknown[0][:100]}`.")
     try:
-        destination = body.destination.clean()
-        check_url(destination.url, view.settings.networks)
+        export = msgspec.convert(members | {"created_at": request.view.follower.progress.now}, kind, strict=False)
+        return export.clean(request.view.settings.networks)
+    except msgspec.ValidationError as error:
+        raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
     except ValueError as error:
         raise Refused(str(error)) from None
-    if view.exports.exporters:
-        raise Refused("This cluster has an export already. Remove it first.", HTTPStatus.CONFLICT, "ALREADY_EXISTS")
-    export = Export(
-        kind=body.kind,
-        destination=destination,
-        includes_variables=body.includes_variables,
-        created_at=view.follower.progress.now,
-    )
+
+
+def _create_export(request: ViewRequest) -> Json:
+    # Whoever names the destination can read there.
+    request.require(Scope.READ)
+    export, exports = _read_export(request), request.view.exports
+    if export.includes_variables:
+        request.require(Scope.READ_VARIABLES)
+    if sum(it.kind == export.kind for it in exports.list_all()) >= export.max_count:
+        has, which = ("an export", "it") if export.max_count == 1 else (f"{export.max_count} exports", "one")
+        detail = f"This cluster has {has} of the kind {export.kind} already. Remove {which} first."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with writing("exports"):
-        view.exports.add(export)
-    return _describe(view.exports.exporters[export.id])
+        exports.add(export)
+    return _describe(exports.exporters[export.id]) | export.reveal()
 
 
 def _delete_export(request: ViewRequest) -> Json:

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 Json: TypeAlias = dict[str, Any]
 _Input = TypeVar("_Input", bound="Input")
+_Body = TypeVar("_Body")
 
 
 class Scope(StrEnum):
@@ -109,7 +110,7 @@ class ViewRequest:
         except msgspec.ValidationError as error:
             raise Refused(f"A parameter is not valid: {str(error).replace('$.', '')}.") from None
 
-    def read_body(self, kind: type[_Input]) -> _Input:
+    def read_body(self, kind: type[_Body]) -> _Body:
         """Return the JSON body. Raises `Refused`."""
         self.read_query(Input)
         try:

@@ -2,26 +2,40 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from abc import ABC, abstractmethod
+from typing import TYPE_CHECKING, ClassVar, Generic, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from flowplane_engine.view.exports.records import Record
+_Record = TypeVar("_Record")
 
 
 class ExportFailed(Exception):
     """The destination cannot be used now. The message says why, and quotes no record and no secret."""
 
 
-class Destination(Protocol):
-    """All methods raise `ExportFailed`, and can be repeated without harm."""
+class Destination(ABC, Generic[_Record]):
+    """All methods but `close` raise `ExportFailed`, and can be repeated without harm.
+
+    Attributes:
+        rejection: tells people why records were left out.
+    """
+
+    rejection: ClassVar[str]
 
     async def prepare(self) -> bool:
-        """Get ready for records, and return whether the destination has none from earlier."""
+        """Get ready for records, and return whether the destination has lost those from earlier."""
+        return False
 
-    async def send(self, records: Sequence[Record]) -> int:
+    @abstractmethod
+    async def send(self, records: Sequence[_Record]) -> int:
         """Store the records, and return how many of them the destination will never take."""
 
-    def clean_up(self) -> AsyncIterator[None]:
-        """Delete what the destination should no longer keep. Yields after each short step."""
+    def clean_up(self) -> AsyncIterator[None] | None:
+        """Return the short steps that delete what the destination should no longer keep, if it has any."""
+        return None
+
+    async def close(self) -> None:
+        """End the connections that stay open between pages."""
+        return

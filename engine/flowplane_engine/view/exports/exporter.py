@@ -13,8 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.node.clock import read_wall_ms
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.records import PageReader
-from flowplane_engine.view.exports.search.server import SearchServer
 from flowplane_engine.view.stalls.stall import Reason, Stall
 from flowplane_engine.view.times import SECOND, describe_duration, to_datetime
 
@@ -22,10 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from flowplane_engine.view.exports.destination import Destination
-    from flowplane_engine.view.exports.exports import Export
-    from flowplane_engine.view.exports.journal import Journal
-    from flowplane_engine.view.follower import Follower
-    from flowplane_engine.view.protocol import ViewSettings
+    from flowplane_engine.view.exports.export import Export, Surroundings
+    from flowplane_engine.view.exports.journal import Feed, Journal
 
 logger = logging.getLogger(__name__)
 
@@ -55,12 +51,15 @@ class ExportState(StrEnum):
 class Exporter:
     """Stores its position only after the destination has confirmed a page."""
 
-    def __init__(self, export: Export, journal: Journal, follower: Follower, settings: ViewSettings) -> None:
+    def __init__(
+        self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Surroundings
+    ) -> None:
         self.export = export
         self._journal = journal
-        self._follower = follower
-        self._max_lag_ms = _MAX_LAG * settings.alert_delay_seconds * SECOND
-        self._destination: Destination = SearchServer(export.destination, settings, journal.database, follower)
+        self._feed = feed
+        self._follower = view.follower
+        self._max_lag_ms = _MAX_LAG * view.settings.alert_delay_seconds * SECOND
+        self._destination = destination
         self._position = journal.read_position(export.id)
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
@@ -94,10 +93,16 @@ class Exporter:
 
     async def run(self) -> None:
         """Run until this is cancelled."""
+        try:
+            await self._keep_working()
+        finally:
+            await self._destination.close()
+
+    async def _keep_working(self) -> None:
         retry_seconds = _IDLE_SECONDS
         while True:
             try:
-                has_more = self._follower.is_complete and await self.work()
+                has_more = self._follower.is_complete and self._journal.is_current and await self.work()
             except ExportFailed:
                 await asyncio.sleep(retry_seconds)
                 retry_seconds = min(2 * retry_seconds, _MAX_RETRY_SECONDS)
@@ -136,7 +141,10 @@ class Exporter:
             self._cleaning, self._cleaned_at = self._cleaning or self._destination.clean_up(), now
 
     async def _send_page(self) -> None:
-        page = PageReader(self._journal, self._position, includes_variables=self.export.includes_variables).read()
+        # After a rebuild, which may have begun while the destination got ready, the entries would point at other rows.
+        if not self._journal.is_current:
+            return
+        page = self._feed.read(self._position)
         rejected = 0
         if page.records:
             rejected, self._reached_at = await self._destination.send(page.records), time.monotonic()
@@ -147,7 +155,7 @@ class Exporter:
             self._position = page.position
             self._journal.store_position(self.export.id, self._position)
         if rejected:
-            self._note_error("The destination rejected records that do not fit its mapping. They were left out.")
+            self._note_error(self._destination.rejection)
 
     async def _clean_up(self) -> None:
         """A destination that refuses to delete still gets its records."""

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final
 
-import msgspec
-
-from flowplane_engine.view.exports.search.settings import SearchSettings
-from flowplane_engine.view.protocol import EXPORTS_FILE
+from flowplane_engine.view.exports.export import Surroundings
+from flowplane_engine.view.exports.kinds import KINDS, name_file
 from flowplane_engine.view.secret_files import read_entries, write_entries
-from flowplane_engine.view.store.database import count_rebuilds
 
 if TYPE_CHECKING:
     import sqlite3
 
+    from flowplane_engine.view.exports.export import Export
     from flowplane_engine.view.exports.exporter import Exporter
     from flowplane_engine.view.exports.journal import Journal
     from flowplane_engine.view.follower import Follower
@@ -26,42 +23,35 @@ if TYPE_CHECKING:
 _CHECK_SECONDS: Final = 1.0
 
 
-class Export(msgspec.Struct, frozen=True, kw_only=True):
-    """What goes where."""
-
-    id: str = msgspec.field(default_factory=lambda: f"ex_{secrets.token_hex(8)}")
-    kind: Literal["search"]
-    destination: SearchSettings
-    includes_variables: bool
-    created_at: int
-
-
 class Exports:
     """Keeps an exporter running for each export.
 
     Attributes:
-        exporters: by the ids of their exports.
+        exporters: by the ids of their exports, the oldest first.
     """
 
     def __init__(self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings) -> None:
         self.exporters: dict[str, Exporter] = {}
-        self._database = database
-        self._follower = follower
-        self._settings = settings
-        self._file = Path(settings.data) / EXPORTS_FILE
-        self._journal: Journal | None = None
+        self._view = Surroundings(database, follower, settings)
+        self._folder = Path(settings.data)
+        self._journals: dict[type[Journal], Journal] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._has_any = asyncio.Event()
-        if exports := read_entries(self._file, Export):
-            self._open(exports)
+        stored = [it for name, kind in KINDS.items() for it in read_entries(self._folder / name_file(name), kind)]
+        if stored:
+            self._open(sorted(stored, key=lambda export: export.created_at))
+
+    def list_all(self) -> list[Export]:
+        """Return the exports."""
+        return [exporter.export for exporter in self.exporters.values()]
 
     def add(self, export: Export) -> None:
-        """Store an export, which begins with the history that the view has. Raises `OSError`."""
-        self._store([*self._list(), export])
+        """Store an export. Raises `OSError`."""
+        self._store(export.kind, [*self.list_all(), export])
 
     def delete(self, export_id: str) -> None:
         """Delete an export. Its destination keeps what it has. Raises `OSError`."""
-        self._store([export for export in self._list() if export.id != export_id])
+        self._store(self.exporters[export_id].export.kind, [it for it in self.list_all() if it.id != export_id])
 
     def find_lags(self) -> list[Stall]:
         """Return a stall for each export that lags."""
@@ -71,8 +61,8 @@ class Exports:
         """Run until this is cancelled."""
         try:
             while await self._has_any.wait():
-                if self._journal and self._journal.build != count_rebuilds(self._database):
-                    self._open(self._list())
+                if not all(journal.is_current for journal in self._journals.values()):
+                    self._open(self.list_all())
                 self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in self.exporters.values()]
                 for task in self._tasks:
                     if task.done():
@@ -81,11 +71,8 @@ class Exports:
         finally:
             self._stop()
 
-    def _list(self) -> list[Export]:
-        return [exporter.export for exporter in self.exporters.values()]
-
-    def _store(self, exports: list[Export]) -> None:
-        write_entries(self._file, exports)
+    def _store(self, changed_kind: str, exports: list[Export]) -> None:
+        write_entries(self._folder / name_file(changed_kind), [it for it in exports if it.kind == changed_kind])
         self._open(exports)
 
     def _stop(self) -> None:
@@ -94,11 +81,17 @@ class Exports:
 
     def _open(self, exports: list[Export]) -> None:
         from flowplane_engine.view.exports.exporter import Exporter  # noqa: PLC0415
-        from flowplane_engine.view.exports.journal import Journal  # noqa: PLC0415
 
         self._stop()
-        journal = self._journal = Journal(self._database, [export.id for export in exports])
-        self.exporters = {it.id: Exporter(it, journal, self._follower, self._settings) for it in exports}
+        parts = [(export, *export.connect(self._view)) for export in exports]
+        for kind in {feed.journal for _, feed, _ in parts} - self._journals.keys():
+            self._journals[kind] = kind(self._view.database)
+        for kind, journal in self._journals.items():
+            journal.serve([export for export, feed, _ in parts if feed.journal is kind])
+        self.exporters = {
+            export.id: Exporter(export, self._journals[feed.journal], feed, destination, self._view)
+            for export, feed, destination in parts
+        }
         if exports:
             self._has_any.set()
         else:

@@ -1,44 +1,35 @@
-"""Lists the rows that have changed, in the log's order, and how far each export has come.
+"""Lists what has changed in the view's tables, and how far each export has come.
 
-An entry only points at its row, a row has at most two, and they are deleted with it. So the journal holds neither the
-log nor the history, however long a destination is away.
-
-The triggers that write it are temporary. Stored ones would fill the file under a release that has no exports.
+Entries are deleted with their instance, so a journal holds neither the log nor the history, however long a destination
+is away. The triggers that write it are temporary. Stored ones would fill the file under a release without the journal.
 """
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass, fields
-from typing import TYPE_CHECKING, Final
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, fields
+from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
 
 from flowplane_engine.view.store.database import count_rebuilds, transaction
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Collection
+    from collections.abc import Sequence
 
-# In the order in which they are copied.
-SOURCES: Final = ("instances", "elements", "incidents", "variables")
+    from flowplane_engine.view.exports.export import Export
 
-# `source` is an index of SOURCES. `noted_at` is the machine's time. The mark says how far the journal has followed.
+_Record = TypeVar("_Record")
+
+# The `source` of a position whose copy has ended.
+COPIED: Final = 4
+# The mark says how far the journal has followed.
 _TABLES: Final = """
-CREATE TABLE IF NOT EXISTS changes (number INTEGER PRIMARY KEY AUTOINCREMENT, source INT, row INT, is_new INT,
-    noted_at INT, UNIQUE (source, row, is_new));
-CREATE TABLE IF NOT EXISTS changes_mark (mark TEXT);
-CREATE TABLE IF NOT EXISTS export_positions (id TEXT PRIMARY KEY, change INT DEFAULT 0, source INT DEFAULT 0,
+CREATE TABLE IF NOT EXISTS {entries}_mark (mark TEXT);
+CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 0, source INT DEFAULT 0,
     row INT DEFAULT 0, sent_count INT DEFAULT 0, rejected_count INT DEFAULT 0, failing_since INT, error TEXT,
     error_at INT, lost_count INT DEFAULT 0);
 """
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
-# The statement that fires a trigger overrides its conflict clause, so REPLACE would not work here.
-_NOTE: Final = """
-DELETE FROM changes WHERE source = {source} AND row = new.rowid AND is_new = {is_new};
-INSERT INTO changes VALUES (NULL, {source}, new.rowid, {is_new}, strftime('%s') * 1000);"""
-_FORGET: Final = "DELETE FROM changes WHERE source = {source} AND row = old.rowid;"
-_COUNT_LOSS: Final = """
-UPDATE export_positions SET lost_count = lost_count + 1
-WHERE (source = 0 AND row < old.rowid)
-    OR change < (SELECT max(number) FROM changes WHERE changes.source = 0 AND changes.row = old.rowid);"""
 
 
 @dataclass(slots=True)
@@ -48,6 +39,7 @@ class Position:
     Attributes:
         change: the last entry of the journal that the destination has.
         source, row: the last row that it has of those that the view had before the journal began.
+        offset: how many records it has of the next row. This is not stored, so a restart repeats them.
     """
 
     change: int
@@ -58,88 +50,114 @@ class Position:
     failing_since: int | None
     error: str | None
     error_at: int | None
+    offset: int = 0
 
     @property
     def is_copying(self) -> bool:
         """Whether some of the earlier rows are still to be sent."""
-        return self.source < len(SOURCES)
+        return self.source < COPIED
 
 
-_COLUMNS: Final = ", ".join(field.name for field in fields(Position))
+_COLUMNS: Final = [field.name for field in fields(Position) if field.name != "offset"]
 
 
-class Journal:
-    """The journal of one build of the tables. A rebuild drops its triggers, and needs a new one."""
+class Journal(ABC):
+    """Serves all exports that read the same entries.
 
-    def __init__(self, database: sqlite3.Connection, export_ids: Collection[str]) -> None:
-        """Without exports, nothing is noted any more."""
+    Attributes:
+        entries: its table, which has the columns `number` and `noted_at`, the machine's time.
+        positions: the table of its exports' positions.
+        schema: creates the table of its entries.
+    """
+
+    entries: ClassVar[str]
+    positions: ClassVar[str]
+    schema: ClassVar[str]
+
+    def __init__(self, database: sqlite3.Connection) -> None:
         self.database = database
-        self.build = count_rebuilds(database)
-        database.executescript(_TABLES)
+        self._build = -1
+
+    @property
+    def is_current(self) -> bool:
+        """Whether it follows the tables. A rebuild drops its triggers, until `serve` is called again."""
+        return self._build == count_rebuilds(self.database)
+
+    def serve(self, exports: Sequence[Export]) -> None:
+        """Note changes for these exports. Without any, nothing is noted any more."""
+        database, ids = self.database, [export.id for export in exports]
+        self._build = count_rebuilds(database)
+        mark = _MARK.format(build=self._build)
+        database.executescript(self.schema + _TABLES.format(entries=self.entries, positions=self.positions))
         with transaction(database):
-            ids = ", ".join("?" * len(export_ids))
-            database.execute(f"DELETE FROM export_positions WHERE id NOT IN ({ids})", tuple(export_ids))
-            database.executemany("INSERT OR IGNORE INTO export_positions (id) VALUES (?)", zip(export_ids))
-            mark = _MARK.format(build=self.build)
-            if not export_ids or not database.execute(f"SELECT 1 FROM changes_mark WHERE mark = {mark}").fetchone():
+            database.execute(f"DELETE FROM {self.positions} WHERE id NOT IN ({', '.join('?' * len(ids))})", ids)
+            database.executemany(f"INSERT OR IGNORE INTO {self.positions} (id) VALUES (?)", zip(ids))
+            if not ids or not database.execute(f"SELECT 1 FROM {self.entries}_mark WHERE mark = {mark}").fetchone():
                 self._begin_again(mark)
-            for number, (event, statements) in enumerate(_list_triggers(mark)):
-                database.execute(f"DROP TRIGGER IF EXISTS temp.journal_{number}")
-                if export_ids:
-                    database.execute(f"CREATE TEMP TRIGGER journal_{number} AFTER {event} BEGIN {statements} END")
+            marking = "INSERT ON partitions", f"UPDATE {self.entries}_mark SET mark = {mark};"
+            self._replace_triggers([marking, *self._list_triggers(exports)] if ids else [])
 
     def read_position(self, export_id: str) -> Position:
         """Return where an export continues."""
-        query = f"SELECT {_COLUMNS} FROM export_positions WHERE id = ?"
+        query = f"SELECT {', '.join(_COLUMNS)} FROM {self.positions} WHERE id = ?"
         return Position(*self.database.execute(query, (export_id,)).fetchone())
 
     def store_position(self, export_id: str, position: Position) -> None:
         """Store a position, and forget the changes that all exports have sent."""
-        values = astuple(position)
+        query = f"UPDATE {self.positions} SET {', '.join(f'{name} = ?' for name in _COLUMNS)} WHERE id = ?"
+        forget = f"DELETE FROM {self.entries} WHERE number <= (SELECT min(change) FROM {self.positions})"
         with transaction(self.database):
-            query = f"UPDATE export_positions SET ({_COLUMNS}) = ({', '.join('?' * len(values))}) WHERE id = ?"
-            self.database.execute(query, (*values, export_id))
-            self.database.execute("DELETE FROM changes WHERE number <= (SELECT min(change) FROM export_positions)")
-
-    def list_changes(self, position: Position, limit: int) -> list[tuple[int, int, int]]:
-        """Return the number, source and row of the next changes."""
-        query = "SELECT number, source, row FROM changes WHERE number > ? ORDER BY number LIMIT ?"
-        return self.database.execute(query, (position.change, limit)).fetchall()
-
-    def list_rows(self, position: Position, limit: int) -> list[int]:
-        """Return the next rows of the table that is being copied."""
-        query = f"SELECT rowid FROM {SOURCES[position.source]} WHERE rowid > ? ORDER BY rowid LIMIT ?"
-        return [row for (row,) in self.database.execute(query, (position.row, limit))]
+            self.database.execute(query, (*(getattr(position, name) for name in _COLUMNS), export_id))
+            self.database.execute(forget)
 
     def find_oldest(self, position: Position) -> int | None:
         """Return when the next change was noted."""
-        query = "SELECT noted_at FROM changes WHERE number > ? ORDER BY number LIMIT 1"
+        query = f"SELECT noted_at FROM {self.entries} WHERE number > ? ORDER BY number LIMIT 1"
         return next((int(time) for (time,) in self.database.execute(query, (position.change,))), None)
 
     def count_pending(self, position: Position) -> int:
         """Return how many changes are still to be sent."""
-        query = "SELECT count(*) FROM changes WHERE number > ?"
+        query = f"SELECT count(*) FROM {self.entries} WHERE number > ?"
         return int(self.database.execute(query, (position.change,)).fetchone()[0])
 
     def count_lost(self, export_id: str) -> int:
         """Return how many instances the view has deleted before their end was sent."""
-        query = "SELECT lost_count FROM export_positions WHERE id = ?"
+        query = f"SELECT lost_count FROM {self.positions} WHERE id = ?"
         return int(self.database.execute(query, (export_id,)).fetchone()[0])
+
+    @abstractmethod
+    def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
+        """Return the event and the statements of each trigger."""
+
+    def _replace_triggers(self, triggers: list[tuple[str, str]]) -> None:
+        execute = self.database.execute
+        query = "SELECT name FROM sqlite_temp_master WHERE type = 'trigger' AND name GLOB ?"
+        for (name,) in execute(query, (f"{self.entries}_*",)).fetchall():
+            execute(f"DROP TRIGGER temp.{name}")
+        for number, (event, statements) in enumerate(triggers):
+            execute(f"CREATE TEMP TRIGGER {self.entries}_{number} AFTER {event} BEGIN {statements} END")
 
     def _begin_again(self, mark: str) -> None:
         """The tables have changed without the journal, so each export must copy them."""
-        self.database.execute("DELETE FROM changes")
-        self.database.execute("DELETE FROM changes_mark")
-        self.database.execute(f"INSERT INTO changes_mark VALUES ({mark})")
-        self.database.execute("UPDATE export_positions SET source = 0, row = 0")
+        self.database.execute(f"DELETE FROM {self.entries}")
+        self.database.execute(f"DELETE FROM {self.entries}_mark")
+        self.database.execute(f"INSERT INTO {self.entries}_mark VALUES ({mark})")
+        self.database.execute(f"UPDATE {self.positions} SET source = 0, row = 0")
 
 
-def _list_triggers(mark: str) -> list[tuple[str, str]]:
-    triggers = [("INSERT ON partitions", f"UPDATE changes_mark SET mark = {mark};")]
-    for source, table in enumerate(SOURCES):
-        triggers += [
-            (f"INSERT ON {table}", _NOTE.format(source=source, is_new=1)),
-            (f"UPDATE ON {table}", _NOTE.format(source=source, is_new=0)),
-            (f"DELETE ON {table}", (_COUNT_LOSS if table == "instances" else "") + _FORGET.format(source=source)),
-        ]
-    return triggers
+@dataclass(slots=True)
+class Page(Generic[_Record]):
+    """Records in the order in which they are sent, and the position after them."""
+
+    position: Position
+    records: list[_Record]
+
+
+class Feed(ABC, Generic[_Record]):
+    """Reads one export's records: from the tables what is older than its journal, and the rest from that."""
+
+    journal: ClassVar[type[Journal]]
+
+    @abstractmethod
+    def read(self, position: Position) -> Page[_Record]:
+        """Return the next page. It may advance the position without having a record."""

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
-_HTTPS_PORT: Final = 443
+_PORTS: Final = {"https": 443, "http": 80}
+UNENCRYPTED: Final = "Without TLS, only the networks that an operator has allowed can be reached."
 _NOT_PUBLIC: Final = tuple(
     ip_network(network)
     for network in (
@@ -37,12 +38,23 @@ class Target(NamedTuple):
     host: str
     port: int
     path: str
+    scheme: str = "https"
+
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether it is reached with TLS."""
+        return self.scheme == "https"
+
+    @property
+    def origin(self) -> str:
+        """The part of the URL that may be shown."""
+        return f"{self.scheme}://{self.authority}"
 
     @property
     def authority(self) -> str:
         """The value of the header Host."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return host if self.port == _HTTPS_PORT else f"{host}:{self.port}"
+        return host if self.port == _PORTS[self.scheme] else f"{host}:{self.port}"
 
     @property
     def is_address(self) -> bool:
@@ -53,35 +65,40 @@ class Target(NamedTuple):
         return False
 
 
-def parse_url(url: str) -> Target:
+def parse_url(url: str, *, allows_http: bool = False) -> Target:
     """Return the parts of a URL. Raises `ValueError`, whose message does not repeat it."""
     if not re.fullmatch(r"[!-\[\]-~]+", url):
         raise ValueError("The URL must be ASCII without spaces. Use percent-encoding, and Punycode for its host.")
     try:
         parts = urlsplit(url)
-        port = _HTTPS_PORT if parts.port is None else parts.port
+        port = _PORTS.get(parts.scheme, 0) if parts.port is None else parts.port
     except ValueError:
         raise ValueError("The URL's host or port is not valid.") from None
-    if parts.scheme != "https":
-        raise ValueError("The URL must begin with https://.")
+    if parts.scheme not in (_PORTS if allows_http else ("https",)):
+        raise ValueError(f"The URL must begin with https://{' or http://' if allows_http else ''}.")
     if "@" in parts.netloc or "#" in url:
         raise ValueError("The URL must have no user, password or fragment.")
-    target = Target(parts.hostname or "", port, (parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
+    path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    target = Target(parts.hostname or "", port, path, parts.scheme)
     if not port or "%" in target.host or not (target.is_address or _HOST_NAME.fullmatch(target.host)):
         raise ValueError("The URL's host or port is not valid.")
     return target
 
 
-def check_url(url: str, networks: Iterable[str]) -> Target:
+def check_url(url: str, networks: Sequence[str], *, allows_http: bool = False) -> Target:
     """Parse a new URL. A name's addresses may change, so those are checked at each request. Raises `ValueError`."""
-    target = parse_url(url)
+    target = parse_url(url, allows_http=allows_http)
     if target.is_address and not is_allowed(target.host, networks):
         raise ValueError("The URL's address is not public. Use a public one, or ask an operator to allow its network.")
+    if not target.is_encrypted and not (
+        is_allowed(target.host, networks, is_encrypted=False) if target.is_address else networks
+    ):
+        raise ValueError(f"{UNENCRYPTED} Use https://.")
     return target
 
 
-def is_allowed(text: str, networks: Iterable[str] = ()) -> bool:
-    """Return whether an IP address is public, or in one of these networks."""
+def is_allowed(text: str, networks: Iterable[str] = (), *, is_encrypted: bool = True) -> bool:
+    """Return whether an IP address is in one of these networks, or public and reached with TLS."""
     address = ip_address(text)
     if isinstance(address, IPv6Address):
         address = address.ipv4_mapped or address
@@ -90,4 +107,4 @@ def is_allowed(text: str, networks: Iterable[str] = ()) -> bool:
     if address in _NAT64:
         address = IPv4Address(address.packed[-4:])
     is_unicast = isinstance(address, IPv4Address) or address in _GLOBAL_UNICAST
-    return is_unicast and not any(address in network for network in _NOT_PUBLIC)
+    return is_encrypted and is_unicast and not any(address in network for network in _NOT_PUBLIC)

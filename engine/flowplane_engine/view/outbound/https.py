@@ -1,4 +1,4 @@
-"""Sends a request over HTTPS, to an address that it has checked. It follows no redirect and uses no proxy."""
+"""Sends a request to an address that it has checked. It follows no redirect and uses no proxy."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import h11
 
 from flowplane_engine import __version__
-from flowplane_engine.view.outbound.addresses import is_allowed
+from flowplane_engine.view.outbound.addresses import UNENCRYPTED, is_allowed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -61,7 +61,8 @@ class HttpsClient:
                 tls = await asyncio.shield(asyncio.wrap_future(self._tls))
                 reader, writer = await self._connect(target, await self._resolve(target))
                 try:
-                    await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
+                    if target.is_encrypted:
+                        await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
                     connection = h11.Connection(h11.CLIENT)
                     writer.write(connection.send(_make_head(method, target, headers, len(body))))
                     writer.write(connection.send(h11.Data(data=body)))
@@ -73,17 +74,20 @@ class HttpsClient:
         except ssl.SSLCertVerificationError:
             raise NoResponse(f"The {self._noun}'s certificate is not trusted, expired, or for another host.") from None
         except (OSError, h11.ProtocolError):
-            raise NoResponse(f"The {self._noun} closed the connection, or does not speak HTTPS.") from None
+            raise NoResponse(
+                f"The {self._noun} closed the connection, or does not speak {target.scheme.upper()}."
+            ) from None
 
     async def _resolve(self, target: Target) -> list[str]:
         look_up = partial(socket.getaddrinfo, target.host, target.port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+        refusal = _NOT_PUBLIC if target.is_encrypted else f"The host is unknown, or not allowed. {UNENCRYPTED}"
         try:
             found = await asyncio.get_running_loop().run_in_executor(self._threads, look_up)
         except (OSError, UnicodeError):
-            raise NoResponse(_NOT_PUBLIC) from None
+            raise NoResponse(refusal) from None
         addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
-        if not all(is_allowed(address, self._networks) for address in addresses):
-            raise NoResponse(_NOT_PUBLIC)
+        if not all(is_allowed(address, self._networks, is_encrypted=target.is_encrypted) for address in addresses):
+            raise NoResponse(refusal)
         return addresses
 
     async def _connect(self, target: Target, addresses: list[str]) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

@@ -79,6 +79,9 @@ _INDEXES: Final = {
     "messages_by_state": "messages (state, published_at)",
     "topics_by_time": "topics (seen_at)",
 }
+# These columns of `elements` are no part of the layout, so that an upgrade and a downgrade keep the history. Rows that
+# release 1.5.0 has written lack them. `completed_at` is the end of an activity that was compensated afterwards.
+_ADDED_COLUMNS: Final = ("end_distance", "end_rank", "completed_at")
 _LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
 _SETTINGS: Final = """
 PRAGMA auto_vacuum = INCREMENTAL;
@@ -102,6 +105,7 @@ def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
         with transaction(database):
             database.execute("DELETE FROM source")
             database.execute("INSERT INTO source VALUES (?)", (identity,))
+    _add_columns(database)
     return database
 
 
@@ -122,7 +126,15 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE TABLE {name} {columns}")
         for name, columns in _INDEXES.items():
             database.execute(f"CREATE INDEX {name} ON {columns}")
+        _add_columns(database)
     shrink_file(database)
+
+
+def _add_columns(database: sqlite3.Connection) -> None:
+    present = {name for (name,) in database.execute("SELECT name FROM pragma_table_info('elements')")}
+    for name in _ADDED_COLUMNS:
+        if name not in present:
+            database.execute(f"ALTER TABLE elements ADD COLUMN {name} INT")
 
 
 def count_rebuilds(database: sqlite3.Connection) -> int:

@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.core import events as e
 from flowplane_engine.core.variables import split
 from flowplane_engine.view.store.definitions import Definitions, Role
+from flowplane_engine.view.store.end_order import EndOrder
 from flowplane_engine.view.store.tallies import Change, Tallies
 
 if TYPE_CHECKING:
@@ -21,6 +22,9 @@ MAX_VALUE_BYTES: Final = 64 * 1024
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
+_END: Final = """
+UPDATE elements SET state = ?, ended_at = ?, end_distance = coalesce(end_distance, ?), end_rank = coalesce(end_rank, ?)
+WHERE key = ? AND ended_at IS NULL"""
 
 
 class Elements:
@@ -31,11 +35,12 @@ class Elements:
         is_restoring: the events come from a snapshot, so they have not happened just now.
     """
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, partition: int) -> None:
         self.now = 0
         self.is_restoring = False
         self.tallies = Tallies()
         self.definitions = Definitions(database)
+        self.order = EndOrder(database, partition)
         self._database = database
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -102,6 +107,7 @@ class Elements:
             "VALUES (?, ?, ?, ?, 'active', ?, ?, ?)",
             (key, instance, parent, step, self.now, self.now, flows),
         )
+        self.order.note_start(key)
         self._remember(key, instance, step)
 
     def _add_token(self, event: e.TokenArrived) -> None:
@@ -115,8 +121,6 @@ class Elements:
         step, is_terminated = self.definitions.find_step(step_id), event.how is e.Exit.TERMINATED
         query = "SELECT waiting_since FROM elements WHERE key = ?"
         since = execute(query, (key,)).fetchone()[0] if step.role in _TIMED_ROLES else None
-        state = "terminated" if is_terminated else "completed"
-        execute("UPDATE elements SET state = ?, ended_at = ? WHERE key = ? AND ended_at IS NULL", (state, now, key))
         execute("DELETE FROM waits WHERE owner = ?", (key,))
         if since is None:
             ending = execute("UPDATE incidents SET ended_at = ? WHERE owner = ? AND ended_at IS NULL", (now, key))
@@ -126,6 +130,7 @@ class Elements:
             self.tallies.add_wait(step_id, since, now)
         elif step.role != Role.PROCESS:
             self._interrupted.append((step_id, since))
+        execute(_END, ("terminated" if is_terminated else "completed", now, *self.order.place_end(key), key))
         if step.role == Role.PROCESS:
             state = "canceled" if is_terminated else "completed"
             execute("UPDATE instances SET state = ?, ended_at = ? WHERE key = ?", (state, now, key))
@@ -148,7 +153,8 @@ class Elements:
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         self._execute(
-            "UPDATE elements SET state = 'compensating', ended_at = NULL, waiting_since = ?, parent = ? WHERE key = ?",
+            "UPDATE elements SET state = 'compensating', completed_at = coalesce(completed_at, ended_at, ?1), "
+            "ended_at = NULL, waiting_since = ?1, parent = ?2 WHERE key = ?3",
             (self.now, event.parent_key, event.key),
         )
 

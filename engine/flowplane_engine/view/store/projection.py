@@ -23,10 +23,10 @@ _RESTORED_AT_ONCE: Final = 5000
 # What a snapshot lacks has ended while the view was not reading, and the outcome is not known.
 _END_MISSING: Final = (
     "UPDATE instances SET is_partial = 1 WHERE state = 'active' AND +key BETWEEN :low AND :high",
+    "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
     "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "DELETE FROM waits WHERE {missing}",
-    "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "DELETE FROM messages WHERE state = 'buffered' AND {missing}",
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
         AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = elements.key AND ended_at IS NULL)""",
@@ -47,7 +47,7 @@ class Projection:
     def __init__(self, database: sqlite3.Connection, partition: int = 1) -> None:
         self._database = database
         self._partition = partition
-        self._elements = Elements(database)
+        self._elements = Elements(database, partition)
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)

@@ -144,6 +144,7 @@ class Waits:
             "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
             (event.key, event.owner_key, instance, step, reason, elements.now, event.message[:_MAX_MESSAGE_LENGTH]),
         )
+        elements.order.note_start(event.key)
         self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
         elements.tallies.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
 

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.view.exports.destination import ExportFailed
+from flowplane_engine.view.exports.destination import Destination, ExportFailed
+from flowplane_engine.view.exports.rows.records import Record
 from flowplane_engine.view.exports.search.client import NOT_UNDERSTOOD, SearchClient, refuse
 from flowplane_engine.view.exports.search.documents import encode_document, make_template, name_document, name_instance
 from flowplane_engine.view.exports.search.retention import SearchRetention
@@ -16,7 +17,6 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import AsyncIterator, Sequence
 
-    from flowplane_engine.view.exports.records import Record
     from flowplane_engine.view.exports.search.client import Hit
     from flowplane_engine.view.exports.search.settings import SearchSettings
     from flowplane_engine.view.follower import Follower
@@ -56,8 +56,10 @@ class _Bulk(msgspec.Struct):
     items: list[_Item]
 
 
-class SearchServer:
-    """A `Destination`."""
+class SearchServer(Destination[Record]):
+    """OpenSearch or Elasticsearch."""
+
+    rejection = "The destination rejected records that do not fit its mapping. They were left out."
 
     def __init__(
         self, settings: SearchSettings, view: ViewSettings, database: sqlite3.Connection, follower: Follower

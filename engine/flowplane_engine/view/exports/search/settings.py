@@ -37,7 +37,7 @@ class SearchSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     def describe(self) -> dict[str, str]:
         """Return what may be shown."""
         return {
-            "origin": f"https://{parse_url(self.url).authority}",
+            "origin": parse_url(self.url).origin,
             "authentication": "api_key" if self.api_key else "basic",
             "index_prefix": self.index_prefix,
         }

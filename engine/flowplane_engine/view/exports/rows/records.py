@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.view.api.rows import JOIN_PLACE, PLACE, read_rows
-from flowplane_engine.view.exports.journal import SOURCES
+from flowplane_engine.view.exports.journal import Feed, Page
+from flowplane_engine.view.exports.rows.journal import SOURCES, RowJournal
 
 if TYPE_CHECKING:
     import sqlite3
     from datetime import datetime
 
-    from flowplane_engine.view.exports.journal import Journal, Position
+    from flowplane_engine.view.exports.journal import Position
 
 PAGE_ROWS: Final = 2000
 # A page is held in memory several times while it is sent.
@@ -50,28 +51,34 @@ class Record(NamedTuple):
     instance_started_at: datetime
 
 
-@dataclass(slots=True)
-class Page:
-    """Records in the order of their changes, and the position after them."""
+class RowFeed(Feed[Record]):
+    """Reads rows in the order of their last changes. Earlier ones come table by table."""
 
-    position: Position
-    records: list[Record]
+    journal = RowJournal
+
+    def __init__(self, database: sqlite3.Connection, *, includes_variables: bool) -> None:
+        self._database = database
+        self._includes_variables = includes_variables
+
+    def read(self, position: Position) -> Page[Record]:
+        """Return the next page."""
+        return _PageReader(self._database, position, includes_variables=self._includes_variables).read()
 
 
-class PageReader:
+class _PageReader:
     """Reads one page: the next changes, and then earlier rows, so that neither keeps the other waiting."""
 
-    def __init__(self, journal: Journal, position: Position, *, includes_variables: bool) -> None:
-        self._journal = journal
+    def __init__(self, database: sqlite3.Connection, position: Position, *, includes_variables: bool) -> None:
+        self._database = database
         self._position = replace(position)
         self._includes_variables = includes_variables
         self._records: dict[tuple[int, int], Record | None] = {}
         self._characters = 0
 
-    def read(self) -> Page:
-        """Return the page. It may advance the position without having a record."""
+    def read(self) -> Page[Record]:
         position = self._position
-        for number, source, row in self._journal.list_changes(position, PAGE_ROWS):
+        query = "SELECT number, source, row FROM changes WHERE number > ? ORDER BY number LIMIT ?"
+        for number, source, row in self._database.execute(query, (position.change, PAGE_ROWS)).fetchall():
             position.change = number
             if self._add(source, row) > _PAGE_CHARACTERS / 2:
                 break
@@ -81,8 +88,9 @@ class PageReader:
 
     def _copy(self) -> None:
         position = self._position
-        rows = self._journal.list_rows(position, PAGE_ROWS) if self._is_wanted(position.source) else []
-        for row in rows:
+        query = f"SELECT rowid FROM {SOURCES[position.source]} WHERE rowid > ? ORDER BY rowid LIMIT {PAGE_ROWS}"
+        rows = self._database.execute(query, (position.row,)).fetchall() if self._is_wanted(position.source) else []
+        for (row,) in rows:
             position.row = row
             if self._add(position.source, row) > _PAGE_CHARACTERS:
                 return
@@ -95,7 +103,7 @@ class PageReader:
     def _add(self, source: int, row: int) -> int:
         """Add a row's record, and return the page's size."""
         if self._is_wanted(source) and (source, row) not in self._records:
-            record = self._records[source, row] = _read_record(self._journal.database, source, row)
+            record = self._records[source, row] = _read_record(self._database, source, row)
             if record is not None:
                 self._characters += sum(len(value) for value in record.members.values() if isinstance(value, str))
         return self._characters

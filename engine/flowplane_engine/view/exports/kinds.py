@@ -1,0 +1,19 @@
+"""The kinds of export, and the files that keep their settings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.exports.search.export import SearchExport
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.exports.export import Export
+
+KINDS: Final[dict[str, type[Export]]] = {
+    "search": SearchExport,
+}
+
+
+def name_file(kind: str) -> str:
+    """Each kind has its own, because an earlier release takes a kind that it does not know for damage."""
+    return "exports.json" if kind == "search" else f"exports-{kind}.json"
