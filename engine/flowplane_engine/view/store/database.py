@@ -79,8 +79,11 @@ _INDEXES: Final = {
     "messages_by_state": "messages (state, published_at)",
     "topics_by_time": "topics (seen_at)",
 }
+# These columns of `elements` are no part of the layout, so that an upgrade and a downgrade keep the history. Rows that
+# release 1.5.0 has written lack them. `completed_at` is the end of an activity that was compensated afterwards.
+_ADDED_COLUMNS: Final = ("end_distance", "end_rank", "completed_at")
 _LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
-# What the spans of sampled instances need. These are no part of the layout, so adding them has cost no file its history.
+# What the spans of sampled instances need. These tables are no part of the layout either.
 TRACE_TABLES: Final = {
     "traced_instances": "(instance INTEGER PRIMARY KEY, traceparent TEXT)",
     # In the order in which they ended. A compensation changes the element's own `parent`, `state` and `ended_at`.
@@ -113,6 +116,7 @@ def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
         with transaction(database):
             database.execute("DELETE FROM source")
             database.execute("INSERT INTO source VALUES (?)", (identity,))
+    _add_columns(database)
     return database
 
 
@@ -135,7 +139,15 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE INDEX {name} ON {columns}")
         for name in TRACE_TABLES:
             database.execute(f"DELETE FROM {name}")
+        _add_columns(database)
     shrink_file(database)
+
+
+def _add_columns(database: sqlite3.Connection) -> None:
+    present = {name for (name,) in database.execute("SELECT name FROM pragma_table_info('elements')")}
+    for name in _ADDED_COLUMNS:
+        if name not in present:
+            database.execute(f"ALTER TABLE elements ADD COLUMN {name} INT")
 
 
 def count_rebuilds(database: sqlite3.Connection) -> int:
