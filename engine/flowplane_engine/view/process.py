@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view import protocol
 from flowplane_engine.view.api.service import answer
 from flowplane_engine.view.channel import Channel
+from flowplane_engine.view.exports.traces.export import find_tracing
 from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
@@ -68,7 +69,8 @@ class ViewProcess:
         match request:
             case Progress():
                 positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
-                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention))
+                tracing = find_tracing(view.exports.list_all(), self._settings.cluster)
+                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention, tracing))
             case Sightings():
                 self._store_sightings(request, progress)
                 return protocol.encode(Answer(HTTPStatus.OK))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, ClassVar, Generic, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
@@ -22,7 +22,7 @@ class Destination(ABC, Generic[_Record]):
         rejection: tells people why records were left out.
     """
 
-    rejection: ClassVar[str]
+    rejection: str
 
     async def prepare(self) -> bool:
         """Get ready for records, and return whether the destination has lost those from earlier."""

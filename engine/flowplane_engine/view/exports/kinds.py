@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.search.export import SearchExport
+from flowplane_engine.view.exports.traces.export import TracesExport
 
 if TYPE_CHECKING:
     from flowplane_engine.view.exports.export import Export
 
 KINDS: Final[dict[str, type[Export]]] = {
     "search": SearchExport,
+    "traces": TracesExport,
 }
 
 

@@ -8,7 +8,7 @@ import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import h11
 
@@ -28,6 +28,14 @@ _NOT_PUBLIC: Final = "The host is unknown, or has an address that is not public.
 
 class NoResponse(Exception):
     """The message says why, and has nothing that the server has sent."""
+
+
+class Response(NamedTuple):
+    """The names of the headers are in lower case."""
+
+    status: int
+    headers: dict[bytes, bytes]
+    body: bytes
 
 
 class HttpsClient:
@@ -56,6 +64,13 @@ class HttpsClient:
         self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int = 0
     ) -> tuple[int, bytes]:
         """Return the response's status, and its body up to about `max_bytes`. Raises `NoResponse`."""
+        response = await self.exchange(method, target, headers, body, max_bytes)
+        return response.status, response.body
+
+    async def exchange(
+        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int
+    ) -> Response:
+        """Like `request`, but with the response's headers."""
         try:
             async with asyncio.timeout(self._timeout_seconds):
                 tls = await asyncio.shield(asyncio.wrap_future(self._tls))
@@ -110,18 +125,18 @@ def _make_head(method: str, target: Target, headers: Mapping[str, str], length: 
     return h11.Request(method=method, target=target.path, headers=list(fields.items()))
 
 
-async def _read_response(connection: h11.Connection, reader: asyncio.StreamReader, max_bytes: int) -> tuple[int, bytes]:
-    status, body = 0, bytearray()
+async def _read_response(connection: h11.Connection, reader: asyncio.StreamReader, max_bytes: int) -> Response:
+    status, headers, body = 0, {}, bytearray()
     while not status or len(body) < max_bytes:
         event = connection.next_event()
         if event is h11.NEED_DATA:
             connection.receive_data(await reader.read(_READ_BYTES))
         elif isinstance(event, h11.Response):
-            status = event.status_code
+            status, headers = event.status_code, dict(event.headers)
         elif isinstance(event, h11.Data):
             body += event.data
         elif isinstance(event, h11.EndOfMessage):
             break
         # A server may send any number of informational responses.
         await asyncio.sleep(0)
-    return status, bytes(body)
+    return Response(status, headers, bytes(body))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import base64
 import re
-import ssl
 from typing import Annotated, Final
 
 import msgspec
 
 from flowplane_engine.view.outbound.addresses import parse_url
+from flowplane_engine.view.outbound.certificates import clean_certificate
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 # Without a dot, which ends it. So no prefix's pattern matches the indices of another.
@@ -50,12 +50,11 @@ class SearchSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
             username=self.username.strip(),
             password=self.password,
             api_key=_encode(api_key) if ":" in api_key else api_key,
-            ca_certificate="\n".join(line.strip() for line in self.ca_certificate.strip().splitlines()),
+            ca_certificate=clean_certificate(self.ca_certificate),
             index_prefix=self.index_prefix.strip().lower(),
         )
         _check_names(cleaned)
         _check_credentials(cleaned)
-        _check_certificate(cleaned.ca_certificate)
         return cleaned
 
 
@@ -77,11 +76,3 @@ def _check_credentials(settings: SearchSettings) -> None:
         raise ValueError("A user name cannot have a colon.")
     if not re.fullmatch("[!-~]*", settings.api_key):
         raise ValueError("The API key must be ASCII without spaces. Use its encoded form, or ID:KEY.")
-
-
-def _check_certificate(text: str) -> None:
-    try:
-        if text:
-            ssl.create_default_context(cadata=text)
-    except (ssl.SSLError, TypeError, ValueError):
-        raise ValueError("The CA certificate must be PEM text, from BEGIN CERTIFICATE to END CERTIFICATE.") from None
