@@ -24,7 +24,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
-.PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: wheel engine kafka engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-view bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
@@ -47,6 +47,9 @@ restore: setup ## Restore such a backup (FROM=FILE; IDENTITY=FILE: the private k
 
 engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its data directory; ARGS=--help)
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
+
+kafka: setup-development ## Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
+	@cd engine && exec ../$(BIN)/python -m tests.servers.kafka --port $(or $(PORT),9092)
 
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)

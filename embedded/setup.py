@@ -66,7 +66,7 @@ PDF_LIBRARIES = (
     SharedLibrary("harfbuzz-subset", ("libharfbuzz-subset0",), "embeds their fonts"),
 )
 JAVA_TOOLS = (
-    Tool("mvn", ("maven",), "fetches OpenSearch and the validator of invoices for the tests"),
+    Tool("mvn", ("maven",), "fetches servers and the validator of invoices for the tests"),
     Tool("javac", ("default-jdk-headless",), "runs them"),
 )
 DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES, *JAVA_TOOLS)

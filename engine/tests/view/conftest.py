@@ -1,5 +1,6 @@
 import pytest
 from tests.node.process import NodeProcess
+from tests.servers.kafka import running_kafka
 from tests.view.client import ViewClient
 
 
@@ -13,3 +14,9 @@ def node(tmp_path):
 def client(node):
     with ViewClient(node.port, retries=True) as client:
         yield client
+
+
+@pytest.fixture(scope="session")
+def kafka(tmp_path_factory):
+    with running_kafka(tmp_path_factory.mktemp("kafka")) as kafka:
+        yield kafka
