@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
 from flowplane_engine.view.repairs.runner import RepairRunner
@@ -33,6 +34,7 @@ class View:
         self.database = database
         self.settings = settings
         self.follower = Follower(database, progress)
+        self.events = EventStore(self.follower, settings)
         self.stalls = StallFinder(database)
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)

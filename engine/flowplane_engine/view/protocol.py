@@ -13,6 +13,7 @@ MODULE: Final = "flowplane_engine.view"
 FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
 EXPORTS_FILE: Final = "exports.json"
+EVENTS_FILE: Final = "events/events.db"
 SIGHTING_SECONDS: Final = 5.0
 
 

@@ -1,0 +1,1 @@
+"""Events from outside the engine: how they are read, stored and deleted."""
