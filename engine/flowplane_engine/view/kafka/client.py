@@ -1,0 +1,96 @@
+"""Knows the partitions of some topics, and which broker leads each."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+
+from aiokafka.protocol.metadata import MetadataRequest
+
+from flowplane_engine.view.kafka.connections import Connections
+from flowplane_engine.view.kafka.errors import KafkaFailed, check_code
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from flowplane_engine.view.kafka.connections import Broker
+    from flowplane_engine.view.kafka.settings import KafkaSettings
+
+_Value = TypeVar("_Value")
+
+_METADATA_SECONDS: Final = 10.0
+_MAX_PARTITIONS: Final = 2000
+_NO_LEADER: Final = 5
+
+
+class Partition(NamedTuple):
+    """Of a topic."""
+
+    topic: str
+    number: int
+
+
+class KafkaClient:
+    """Nothing happens in the background. After `KafkaFailed`, call `close` and try again later.
+
+    Attributes:
+        leaders: of all partitions, as of the last `refresh`. None while a partition has no leader.
+    """
+
+    def __init__(self, settings: KafkaSettings, networks: Sequence[str], topics: Sequence[str]) -> None:
+        """`networks` are allowed although they are not public."""
+        self.leaders: dict[Partition, Broker | None] = {}
+        self._topics = list(topics)
+        self._servers = [(server.host, server.port) for server in settings.servers]
+        self._connections = Connections(settings, networks)
+        self._codes: dict[str, int] = {}
+        self._fresh_until = 0.0
+
+    def close(self) -> None:
+        """Close the connections. The next use opens them again, and asks for the leaders."""
+        self._connections.close()
+        self._fresh_until = 0.0
+
+    async def refresh(self, *, may_create: bool = False) -> None:
+        """Ask for the partitions, unless that was done a moment ago. Raises `KafkaFailed`.
+
+        With `may_create`, a broker that creates missing topics does so.
+        """
+        if time.monotonic() < self._fresh_until:
+            return
+        response = await self._ask_any(MetadataRequest(self._topics, may_create))
+        brokers = {node: (host, port) for node, host, port, *_ in response.brokers}
+        leaders = {
+            Partition(topic, number): brokers.get(leader)
+            for _, topic, *_, partitions in response.topics
+            for _, number, leader, *_ in partitions
+        }
+        if len(leaders) > _MAX_PARTITIONS:
+            raise KafkaFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
+        self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in response.topics}
+        self._fresh_until = time.monotonic() + _METADATA_SECONDS
+
+    def check_topics(self) -> None:
+        """Raise `KafkaFailed` if a topic is missing or forbidden, or a partition has no leader."""
+        for topic, code in self._codes.items():
+            check_code(code, topic)
+        for partition, leader in self.leaders.items():
+            check_code(0 if leader else _NO_LEADER, partition.topic)
+
+    def _group_by_leader(self, values: Mapping[Partition, _Value]) -> dict[Broker, dict[Partition, _Value]]:
+        groups: dict[Broker, dict[Partition, _Value]] = defaultdict(dict)
+        for partition, value in values.items():
+            if leader := self.leaders.get(partition):
+                groups[leader][partition] = value
+        return groups
+
+    async def _ask_any(self, request: object) -> Any:
+        failures = []
+        for server in list(self._servers):
+            try:
+                return await self._connections.ask(server, request)
+            except KafkaFailed as failure:
+                failures.append(failure)
+                self._servers.append(self._servers.pop(0))
+        raise failures[0]

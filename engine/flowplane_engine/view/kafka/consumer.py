@@ -1,0 +1,138 @@
+"""Reads the committed records of topics, from offsets that its caller keeps. It joins no consumer group."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import defaultdict
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from aiokafka.consumer.fetcher import READ_COMMITTED, PartitionRecords
+from aiokafka.protocol.fetch import FetchRequest
+from aiokafka.protocol.offset import OffsetRequest
+from aiokafka.record.memory_records import MemoryRecords
+from aiokafka.structs import TopicPartition
+
+from flowplane_engine.view.kafka.client import KafkaClient, Partition
+from flowplane_engine.view.kafka.errors import KafkaFailed, check_code
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+
+    from flowplane_engine.view.kafka.connections import Broker
+
+# Of all brokers together. Each sends at least one batch, even if that is larger.
+_FETCH_BYTES: Final = 1024 * 1024
+_WAIT_MS: Final = 500
+_OUT_OF_RANGE: Final = 1
+
+
+class Edge(IntEnum):
+    """An end of a partition."""
+
+    EARLIEST = -2
+    LATEST = -1
+
+
+class Record(NamedTuple):
+    """The names of its headers are in lower case."""
+
+    offset: int
+    key: bytes | None
+    value: bytes | None
+    headers: dict[str, bytes]
+
+
+class Fetched:
+    """What a broker has sent of one partition.
+
+    Attributes:
+        is_out_of_range: the partition does not have the offset, so there are no records.
+        end: the offset after the partition's last committed record.
+    """
+
+    def __init__(
+        self, partition: Partition, offset: int, code: int, end: int, aborted: object, content: bytes | None
+    ) -> None:
+        self.partition, self.end, self.code = partition, end, code
+        self.is_out_of_range, self.is_empty = code == _OUT_OF_RANGE, not content
+        self._records = PartitionRecords(
+            TopicPartition(*partition),
+            MemoryRecords(content or b""),
+            aborted,
+            offset,
+            key_deserializer=None,
+            value_deserializer=None,
+            check_crcs=True,
+            isolation_level=READ_COMMITTED,
+        )
+
+    @property
+    def next_offset(self) -> int:
+        """Where to go on after the records that have been taken."""
+        return int(self._records.next_fetch_offset)
+
+    def __iter__(self) -> Iterator[Record]:
+        """Yield the records once, unpacking one batch at a time. Raises `KafkaFailed`."""
+        try:
+            for it in self._records:
+                yield Record(it.offset, it.key, it.value, {name.lower(): value or b"" for name, value in it.headers})
+        except Exception:  # noqa: BLE001 - each codec has its own errors
+            topic, number = self.partition
+            raise KafkaFailed(f"Partition {number} of {topic} is damaged at offset {self.next_offset}.") from None
+
+
+class Consumer(KafkaClient):
+    """Call `refresh` before the other methods. All raise `KafkaFailed`."""
+
+    _is_idle = False
+
+    async def find_offsets(self, partitions: Iterable[Partition], edge: Edge) -> dict[Partition, int]:
+        """Return the offset at one end of each partition that has a leader."""
+        offsets = {}
+        for broker, edges in self._group_by_leader(dict.fromkeys(partitions, edge)).items():
+            response = await self._connections.ask(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))
+            for topic, answers in response.topics:
+                for number, code, _, offset in answers:
+                    check_code(code, topic)
+                    offsets[Partition(topic, number)] = offset
+        return offsets
+
+    async def fetch(self, offsets: Mapping[Partition, int]) -> AsyncIterator[Fetched]:
+        """Yield the next records of each partition, after a short wait if there are none. Failures come last."""
+        groups = self._group_by_leader(offsets)
+        asking = (self._fetch_from(broker, group, _FETCH_BYTES // len(groups)) for broker, group in groups.items())
+        results = await asyncio.gather(*asking, return_exceptions=True)
+        parts = [part for result in results if isinstance(result, list) for part in result]
+        # While one broker has records, the others must not hold up its next ones.
+        self._is_idle = all(part.is_empty for part in parts)
+        for part in parts:
+            if part.is_out_of_range or not part.code:
+                yield part
+        for result in results:
+            if isinstance(result, BaseException):
+                raise result
+        for part in parts:
+            check_code(0 if part.is_out_of_range else part.code, part.partition.topic)
+
+    async def _fetch_from(self, broker: Broker, offsets: dict[Partition, int], max_bytes: int) -> list[Fetched]:
+        # A broker fills its response in the order of the request, so each partition must be the first at times.
+        shuffled = dict(random.sample(list(offsets.items()), len(offsets)))
+        wait_ms = _WAIT_MS if self._is_idle else 0
+        request = FetchRequest(wait_ms, 1, max_bytes, READ_COMMITTED, _by_topic(shuffled, max_bytes))
+        parts = []
+        for topic, answers in (await self._connections.ask(broker, request)).topics:
+            for number, code, _, end, *others, content in answers:
+                # The other fields differ between versions of the protocol. The only list is of aborted transactions.
+                aborted = next((field for field in others if isinstance(field, list)), None)
+                if (partition := Partition(topic, number)) in offsets:
+                    parts.append(Fetched(partition, offsets[partition], code, end, aborted, content))
+        return parts
+
+
+def _by_topic(values: Mapping[Partition, int], *more: int) -> list[tuple[str, list[tuple[int, ...]]]]:
+    topics = defaultdict(list)
+    for (topic, number), value in values.items():
+        topics[topic].append((number, value, *more))
+    return list(topics.items())

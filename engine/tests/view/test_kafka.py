@@ -1,0 +1,105 @@
+"""The settings of a Kafka, and connections to a real one."""
+
+import asyncio
+import logging
+from contextlib import closing
+
+import pytest
+from flowplane_engine.view.kafka.errors import KafkaFailed
+from flowplane_engine.view.kafka.producer import OutgoingRecord, Producer
+from flowplane_engine.view.kafka.settings import KafkaSettings
+from tests.servers.kafka import PASSWORD, USERNAME
+from tests.servers.relay import Relay
+
+LOOPBACK = ["127.0.0.0/8", "::1/128"]
+RECORD = OutgoingRecord(b"key", b"value", [("name", b"header")])
+
+
+def produce(topic, records=(RECORD,), networks=LOOPBACK, **settings):
+    async def send():
+        with closing(Producer(KafkaSettings(**settings).clean(LOOPBACK), networks, topic)) as producer:
+            return await producer.send(records)
+
+    return asyncio.run(send())
+
+
+def with_sasl(kafka):
+    credentials = {"username": USERNAME, "password": PASSWORD}
+    return {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate, **credentials}
+
+
+def test_settings_are_taken_as_people_paste_them():
+    servers = ' SASL_SSL://One.example.com:9093/, "two.example.com"\n[2606:4700::1]:443;two.example.com:9092 '
+    typed = KafkaSettings(bootstrap_servers=servers, sasl_mechanism=" scram_sha_512", username=" ann ", password="p")
+    assert typed.clean([]).describe() == {
+        "bootstrap_servers": "one.example.com:9093,two.example.com:9092,[2606:4700::1]:443",
+        "tls": True,
+        "sasl_mechanism": "SCRAM-SHA-512",
+    }
+
+
+@pytest.mark.parametrize(
+    ("settings", "sentence"),
+    [
+        ({"bootstrap_servers": " , "}, "1 to 10 bootstrap servers"),
+        ({"bootstrap_servers": "kafka.example.com:port"}, "must be HOST:PORT"),
+        ({"bootstrap_servers": "ann:secret@kafka.example.com:9092"}, "must be HOST:PORT"),
+        ({"bootstrap_servers": "kafka.example.com/topic"}, "must be HOST:PORT"),
+        ({"bootstrap_servers": "127.0.0.1:9092"}, "not public"),
+        ({"tls": False}, "Without TLS"),
+        ({"username": "ann"}, "both a user name and a password"),
+        ({"sasl_mechanism": "gssapi"}, "must be one of PLAIN"),
+        ({"ca_certificate": "text"}, "must be PEM"),
+    ],
+)
+def test_bad_settings_are_refused(settings, sentence):
+    with pytest.raises(ValueError, match=sentence):
+        KafkaSettings(**{"bootstrap_servers": "kafka.example.com"} | settings).clean([])
+
+
+@pytest.mark.parametrize("mechanism", ["", "scram-sha-256", "scram-sha-512"])
+def test_a_record_arrives_over_tls_with_sasl_and_nothing_is_logged(kafka, mechanism, caplog):
+    topic = kafka.create_topic()
+    with caplog.at_level(logging.DEBUG):
+        assert produce(topic, **with_sasl(kafka), sasl_mechanism=mechanism) == 0
+    assert [it for it in caplog.records if it.name.startswith("aiokafka")] == []
+    assert [(it.key, it.value, list(it.headers)) for it in kafka.read(topic)] == [RECORD]
+
+
+def test_records_keep_their_order_and_only_one_that_is_too_large_is_refused(kafka):
+    topic = kafka.create_topic(3, {"max.message.bytes": "2000"})
+    records = [OutgoingRecord(b"%d" % (n % 5), b"%0*d" % (3000 if n == 7 else 300, n)) for n in range(50)]
+    assert produce(topic, records, bootstrap_servers=kafka.address, tls=False) == 1
+    stored = kafka.read(topic)
+    assert len({it.partition for it in stored}) > 1
+    for key in range(5):
+        assert [int(it.value) for it in stored if int(it.key) == key] == [n for n in range(key, 50, 5) if n != 7]
+
+
+def test_each_failure_has_its_sentence(kafka):
+    topic, anonymous = kafka.create_topic(), {"username": "", "password": ""}
+    for changes, sentence in [
+        ({"password": "wrong"}, "rejects the user name or the password"),
+        ({"password": "wrong", "sasl_mechanism": "scram-sha-256"}, "rejects the user name or the password"),
+        ({"ca_certificate": ""}, "certificate that is not trusted"),
+        ({"bootstrap_servers": kafka.sasl_address.replace("127.0.0.1", "localhost")}, "for another host"),
+        ({"bootstrap_servers": kafka.tls_address}, "expects no user name"),
+        ({"bootstrap_servers": kafka.relay_address}, "accepts no connection"),
+        ({"tls": False, "ca_certificate": ""}, "expects TLS or SASL"),
+        (anonymous, "expects TLS or SASL"),
+    ]:
+        with pytest.raises(KafkaFailed, match=sentence):
+            produce(topic, **with_sasl(kafka) | changes)
+
+
+def test_the_next_bootstrap_server_is_tried(kafka):
+    assert produce(kafka.create_topic(), bootstrap_servers=f"{kafka.relay_address},{kafka.address}", tls=False) == 0
+
+
+def test_an_advertised_broker_is_checked_too(kafka):
+    topic, settings = kafka.create_topic(), {"bootstrap_servers": kafka.relayed_address, "tls": False}
+    with Relay(kafka.relay_address, kafka.relayed_address) as relay:
+        with pytest.raises(KafkaFailed, match=f"{kafka.relay_address} is unknown, or not allowed"):
+            produce(topic, networks=["127.0.0.1/32"], **settings)
+        assert relay.connections == 0
+        assert (produce(topic, **settings), relay.connections) == (0, 1)
