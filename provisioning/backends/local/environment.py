@@ -38,6 +38,8 @@ def build_environment(
         # in an upgrade. All nodes get the same limit, because all hold the same state.
         values["MEMORY_LIMIT"] = desired.size.memory_mib - VIEW_MEMORY_MIB
         values["VIEW_DISK"] = desired.size.disk_mib // 4
+        if settings.private_networks:
+            values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
     if desired.size.partitions > 1:
         values["PARTITIONS"] = desired.size.partitions
     if desired.size.replication_factor > 1:

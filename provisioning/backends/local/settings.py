@@ -20,6 +20,7 @@ class LocalSettings:
         releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
+        private_networks: those that webhooks, exports and sources may reach besides public ones.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
     """
@@ -31,5 +32,6 @@ class LocalSettings:
     releases: Mapping[str, Path] = field(default_factory=dict)
     engine_user: str | None = None
     memory_budget_mib: int | None = None
+    private_networks: tuple[str, ...] = ()
     address: str = "localhost"
     store: BackupStore | None = None
