@@ -44,6 +44,7 @@ class Sample:
 
 
 PROCESS = SampleFile("greet.bpmn")
+EVENT_REQUEST = SampleFile("send_event.sh")
 
 SAMPLES = (
     Sample(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.billing import urls as billing
+from console.monitors import urls as monitors
 from console.notifications import views as notifications
 from console.views import (
     account,
@@ -70,6 +71,7 @@ urlpatterns = [
         for name in changes.CHOICES
     ),
     *workflows.urlpatterns,
+    *monitors.urlpatterns,
     path(f"{_CLUSTER}/backups", backups.cluster_backups, name="cluster_backups"),
     path(f"{_CLUSTER}/backups/now", backups.cluster_back_up, name="cluster_back_up"),
     path(f"{_CLUSTER}/backups/schedule", backups.cluster_schedule, name="cluster_schedule"),

@@ -74,6 +74,7 @@ def version_order(version: str) -> tuple[list[int], bool, list[str]]:
 FIRST_ARCHIVING_RELEASE = "1.2.0"
 FIRST_VIEW_RELEASE = "1.4.0"
 FIRST_EXPORTING_RELEASE = "1.5.0"
+FIRST_EVENTS_RELEASE = "1.6.0"
 
 
 def can_archive(release: str) -> bool:
@@ -94,6 +95,11 @@ def has_view(release: str) -> bool:
 def can_export(release: str) -> bool:
     """Return whether the view has exports, which it does from 1.5.0 on."""
     return has_view(release) and not release.startswith("1.4.")
+
+
+def takes_events(release: str) -> bool:
+    """Return whether the view takes outside events and has monitors, which it does from 1.6.0 on."""
+    return can_export(release) and not release.startswith("1.5.")
 
 
 def lists_nodes(release: str) -> bool:

@@ -91,8 +91,8 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
     Permission.WORKFLOWS_READ: "Read a cluster's processes, instances, incidents and repairs, without variables.",
-    Permission.VARIABLES_READ: "Read the variables of instances, and search by them.",
-    Permission.WORKFLOWS_WRITE: "Repair instances, set their variables, rebuild the view, manage webhooks and exports.",
+    Permission.VARIABLES_READ: "Read the variables of instances, outside events and business keys, and search by them.",
+    Permission.WORKFLOWS_WRITE: "Repair instances and set variables. Manage the view, webhooks, exports and monitors.",
     Permission.AUDIT_READ: "Read the audit trail.",
     Permission.BILLING_READ: "Read usage, invoices and budgets.",
 }

@@ -38,6 +38,14 @@ def total(counts: Sequence[int]) -> str:
 
 
 @register.filter
+def percent(share: float) -> str:
+    """Format a share from 0 to 1. Only none and all are rounded to 0 % and 100 %."""
+    if 0 < share < 0.01:
+        return "under 1 %"
+    return f"{min(round(share * 100), 99 if share < 1 else 100)} %"
+
+
+@register.filter
 def milliseconds(count: int | None) -> str:
     """Format a duration that is given in milliseconds."""
     return "" if count is None else format_duration(count / 1000)

@@ -31,10 +31,12 @@ _MAX_MATCHES = 12
 _VIEW_PAGES = (
     ("Processes", "view_processes"),
     ("Instances", "view_instances"),
+    ("Monitors", "view_monitors"),
     ("Attention: stalls and incidents", "view_attention"),
     ("Jobs and workers", "view_jobs"),
     ("Messages", "view_messages"),
     ("Timers", "view_timers"),
+    ("Received events", "view_received_events"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
     ("Export to a search server", "view_exports"),

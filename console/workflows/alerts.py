@@ -21,6 +21,7 @@ _REASONS = {
     "overdue_timer": "Overdue timers",
     "unmatched_message": "Messages that reach no instance",
     "long_wait": "Unusually long waits",
+    "waiting_case": "Stuck cases of monitors",
     "lagging_view": "A view that lags",
     "lagging_export": "An export that lags",
 }
@@ -47,7 +48,9 @@ class WebhookForm(forms.Form):
         widget=forms.CheckboxSelectMultiple,
         help_text="Without a choice, the webhook gets all of these.",
     )
-    processes = forms.CharField(label="Only in these processes", required=False, help_text="IDs, separated by commas.")
+    processes = forms.CharField(
+        label="Only in these processes or monitors", required=False, help_text="IDs, separated by commas."
+    )
 
     def clean_processes(self) -> list[str]:
         """Return the ids."""

@@ -7,6 +7,7 @@ from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError
 from console.workflows.page import Json, ViewPage, view_page
+from tenants.roles import Permission
 
 # The overview has room for this many rows in its two tables, so that nothing below them moves.
 _ROWS = 7
@@ -52,9 +53,14 @@ def process_list(page: ViewPage) -> HttpResponse:
 
 
 def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
-    """Give each stall the address of what it holds, and an incident that of its retry."""
+    """Give each stall the addresses of its place and of what it holds, and an incident that of its retry."""
     for stall in stalls:
-        if stall["process_id"]:
+        if stall["reason"] == "waiting_case":
+            stall["url"] = stall["place_url"] = page.url("monitor", stall["subject"])
+            if Permission.VARIABLES_READ in page.actor.permissions:
+                stall["url"] = page.url("monitor_cases", stall["subject"], stall=stall["id"])
+        elif stall["process_id"]:
+            stall["place_url"] = page.url("process", stall["process_id"])
             held = {"process": stall["process_id"], "stall": stall["id"]}
             stall["url"] = page.url("instances", **held)
             if stall["reason"] == "incident":

@@ -129,9 +129,10 @@ def read_key(text: str) -> int:
 
 
 def _parse_times(value: Any, name: str = "") -> Any:
-    if isinstance(value, dict):
+    # An outside event's data is the sender's own, whatever its members are called.
+    if isinstance(value, dict) and name != "data":
         return {key: _parse_times(member, key) for key, member in value.items()}
-    if isinstance(value, list):
+    if isinstance(value, list) and name != "data":
         return [_parse_times(item) for item in value]
-    is_time = isinstance(value, str) and (name.endswith("_at") or name == "as_of")
+    is_time = isinstance(value, str) and (name.endswith("_at") or name in ("as_of", "time"))
     return datetime.fromisoformat(value) if is_time else value

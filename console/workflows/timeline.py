@@ -1,8 +1,8 @@
-"""An instance's elements as bars on a common time axis."""
+"""An instance's elements, or a case's steps, as bars on a common time axis."""
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from console.workflows.page import Json
 from console.workflows.words import count_of, token_mark, token_reason
@@ -16,7 +16,6 @@ def draw_timeline(instance: Json, elements: list[Json], now: datetime) -> Json:
     """Return the `rows`, the `ticks` of the axis, and the `seconds` that it covers."""
     start = instance["started_at"]
     length = max(instance["ended_at"] or now, start) - start
-    scale = (_WIDTH - _MIN_BAR_WIDTH) / max(length.total_seconds(), 0.001)
     tokens = {token["key"]: token for token in instance["tokens"]}
     rows, seen = [], set()
     for element in elements:
@@ -27,11 +26,29 @@ def draw_timeline(instance: Json, elements: list[Json], now: datetime) -> Json:
             "mark": token_mark(token) if token else _mark(element),
             "note": _note(element, token),
             "seconds": seconds if seconds or not element["ended_at"] else None,
-            "x": round((element["started_at"] - start).total_seconds() * scale),
-            "width": round(seconds * scale) + _MIN_BAR_WIDTH,
+            **_draw_bar((element["started_at"] - start).total_seconds(), seconds, length),
         }
         seen.add(element["element_id"])
         rows.append(element | row)
+    return _add_axis(rows, start, length)
+
+
+def draw_waits(steps: list[Json]) -> Json:
+    """Return the same for a case, in which a bar is the wait before a step."""
+    start, length = steps[0]["time"], steps[-1]["time"] - steps[0]["time"]
+    rows = []
+    for step in steps:
+        seconds = (step["wait_ms"] or 0) / 1000
+        rows.append(step | _draw_bar((step["time"] - start).total_seconds() - seconds, seconds, length))
+    return _add_axis(rows, start, length)
+
+
+def _draw_bar(offset_seconds: float, seconds: float, length: timedelta) -> Json:
+    scale = (_WIDTH - _MIN_BAR_WIDTH) / max(length.total_seconds(), 0.001)
+    return {"x": round(offset_seconds * scale), "width": round(seconds * scale) + _MIN_BAR_WIDTH}
+
+
+def _add_axis(rows: list[Json], start: datetime, length: timedelta) -> Json:
     ticks = [start + length * index / (_TICKS - 1) for index in range(_TICKS)]
     return {"rows": rows, "ticks": ticks, "seconds": length.total_seconds()}
 

@@ -4,10 +4,20 @@ from __future__ import annotations
 
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.situation import Deletion, Situation
-from provisioning.spec import FIRST_EXPORTING_RELEASE, FIRST_VIEW_RELEASE, Lifecycle, can_export, has_view
+from provisioning.spec import (
+    FIRST_EVENTS_RELEASE,
+    FIRST_EXPORTING_RELEASE,
+    FIRST_VIEW_RELEASE,
+    Lifecycle,
+    can_export,
+    has_view,
+    takes_events,
+)
 
 
-def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False) -> ViewUnavailable | None:
+def view_refusal(
+    situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False, is_about_events: bool = False
+) -> ViewUnavailable | None:
     """Return why the view cannot be asked, or None.
 
     An unhealthy engine is still asked, because that is when people need its view. A region's maintenance and a pause
@@ -21,6 +31,11 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: 
         return NoView(
             f"Engine release {situation.release} has no exports. Upgrade the cluster to {FIRST_EXPORTING_RELEASE} or "
             "later to export to a search server."
+        )
+    if is_about_events and not takes_events(situation.release):
+        return NoView(
+            f"Engine release {situation.release} takes no outside events and has no monitors. Upgrade the cluster to "
+            f"{FIRST_EVENTS_RELEASE} or later."
         )
     if not has_view(situation.release):
         return NoView(

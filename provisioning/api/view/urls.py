@@ -6,11 +6,12 @@ from typing import Any
 
 from django.urls import URLPattern, path
 
-from provisioning.api.view import alerts, answers, exports, requests, views
+from provisioning.api.view import alerts, answers, exports, monitor_answers, monitors, requests, views
 from tenants.roles import Permission
 
 _INSTANCE = "instances/{instance_key}"
 _REPAIR = "repairs/{repair_id}"
+_MONITOR = "monitors/{monitor_id}"
 
 
 def _ask(route: str, *description: Any, name: str = "", **options: Any) -> URLPattern:
@@ -56,6 +57,43 @@ urlpatterns = [
     _ask("deliveries", "list_deliveries", "List the deliveries to webhooks", answers.DELIVERIES, alerts.DeliveryQuery),
     _ask("deliveries/{delivery_id}", "get_delivery", "Read a delivery with its message", answers.DELIVERY_WITH_BODY),
     path("deliveries/<str:delivery_id>/replay", alerts.ReplayView.as_view()),
+    _ask(
+        "events",
+        "list_events",
+        "List outside events, the newest first",
+        monitor_answers.EVENTS,
+        monitors.EventQuery,
+        needs=Permission.VARIABLES_READ,
+    ),
+    _ask("event-types", "list_event_types", "List the types of outside events", monitor_answers.EVENT_TYPES),
+    path("monitors", monitors.MonitorsView.as_view()),
+    path("monitors/<str:monitor_id>", monitors.MonitorView.as_view()),
+    _ask(f"{_MONITOR}/graph", "get_monitor_graph", "Read a monitor's process", monitor_answers.GRAPH),
+    _ask(
+        f"{_MONITOR}/variants",
+        "list_variants",
+        "List a monitor's variants",
+        monitor_answers.VARIANTS,
+        requests.ListQuery,
+    ),
+    _ask(
+        f"{_MONITOR}/cases",
+        "list_cases",
+        "Search a monitor's cases",
+        monitor_answers.CASES,
+        monitors.CaseQuery,
+        needs=Permission.VARIABLES_READ,
+    ),
+    _ask(
+        f"{_MONITOR}/steps",
+        "list_steps",
+        "List a case's steps",
+        monitor_answers.STEPS,
+        monitors.StepQuery,
+        needs=Permission.VARIABLES_READ,
+    ),
+    path("monitors/<str:monitor_id>/model", monitors.ModelView.as_view()),
+    _ask(f"{_MONITOR}/comparison", "get_comparison", "Compare a monitor with its model", monitor_answers.COMPARISON),
     path("exports", exports.ExportsView.as_view()),
     path("exports/<str:export_id>", exports.ExportView.as_view()),
 ]

@@ -1,0 +1,45 @@
+"""A monitor's cases, and the steps of one. Business keys are data, so these pages need `variables:read`."""
+
+from __future__ import annotations
+
+from django.http import HttpResponse
+from django.views.decorators.http import require_GET
+
+from common.errors import InvalidRequest
+from console.workflows.page import ViewPage, view_page
+from console.workflows.timeline import draw_waits
+from tenants.roles import Permission
+
+_FILTERS = ("key", "activity", "last_activity", "variant", "stall")
+# The view's flags, of which the page offers one at a time.
+_ONLY = {"stuck": "Stuck cases", "has_returns": "Cases with a return"}
+
+
+@require_GET
+@view_page("monitors", Permission.VARIABLES_READ)
+def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
+    """List the cases, the one with the latest step first."""
+    query, monitor = page.request.GET, page.ask("monitors", monitor_id)
+    wanted = {name: query.get(name, "").strip() for name in _FILTERS}
+    flags = {name: "true" for name in _ONLY if name == query.get("only")}
+    found = page.ask_part("monitors", monitor_id, "cases", **wanted, **flags, cursor=query.get("cursor"))
+    activities = [] if page.shown_list else page.ask("monitors", monitor_id, "graph")["activities"]
+    context = {
+        "monitor": monitor,
+        "found": found,
+        "wanted": wanted,
+        "only": _ONLY,
+        "activities": sorted(activities, key=lambda it: it["name"].casefold()),
+    }
+    return page.render_list("monitors/cases", context, found)
+
+
+@require_GET
+@view_page("monitors", Permission.VARIABLES_READ)
+def case(page: ViewPage, monitor_id: str) -> HttpResponse:
+    """Show a case's steps. Its key may be any text, so it is in the query."""
+    if not (key := page.request.GET.get("key")):
+        raise InvalidRequest("The address has no business key. Choose a case from the monitor’s list.")
+    monitor, steps = page.ask("monitors", monitor_id), page.ask("monitors", monitor_id, "steps", key=key)
+    context = {"monitor": monitor, "case": steps["case"], "timeline": draw_waits(steps["items"])}
+    return page.render_list("monitors/case", context, steps)

@@ -1,0 +1,60 @@
+"""The pages that create, change and delete a monitor."""
+
+from __future__ import annotations
+
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_http_methods
+
+from common.errors import ControlPlaneError
+from console.monitors.forms import MonitorForm
+from console.views.common import status_of
+from console.workflows.page import Json, ViewPage, view_page
+from provisioning.workflows import monitors
+from tenants.roles import Permission
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("monitors", Permission.WORKFLOWS_WRITE)
+def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
+    """Create a monitor, or with an id change one."""
+    monitor = page.ask("monitors", monitor_id) if monitor_id else {}
+    form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor_id))
+    if form.is_valid():
+        try:
+            saved = _save(page, monitor_id, form.as_request())
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            return redirect(page.url("monitor", saved["id"]))
+    return page.render("monitors/form", {"form": form, "monitor": monitor}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("monitors", Permission.WORKFLOWS_WRITE)
+def monitor_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
+    """Confirm the deletion of a monitor."""
+    if page.request.method == "POST":
+        monitors.delete_monitor(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id)
+        messages.success(page.request, "The monitor was deleted.")
+        return redirect(page.url("monitors"))
+    return page.render("monitors/delete", {"monitor": page.ask("monitors", monitor_id)})
+
+
+def _offer(page: ViewPage, monitor_id: str) -> dict[str, list[tuple[str, str]]]:
+    """Return what the cluster has seen, for each of the form's lists."""
+    types, processes = page.ask("event-types")["items"], page.ask("processes")["items"]
+    activities = page.ask("monitors", monitor_id, "graph")["activities"] if monitor_id else []
+    return {
+        "event_types": sorted((it["type"], it["type"]) for it in types),
+        "event_sources": sorted((it["source"], it["source"]) for it in types),
+        "processes": [(it["process_id"], it["name"]) for it in processes],
+        "end_activities": [(it["id"], it["name"]) for it in activities],
+    }
+
+
+def _save(page: ViewPage, monitor_id: str, body: Json) -> Json:
+    if monitor_id:
+        return monitors.change_monitor(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id, body=body)
+    return monitors.create_monitor(actor=page.actor, cluster=page.cluster, body=body)

@@ -1,0 +1,99 @@
+"""What the pages make of a monitor's graph and variants: its figures, and the part of it that is worth drawing."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from itertools import accumulate
+
+from console.monitors.layout import Edge, span_tree
+from console.workflows.page import Json
+
+# No activity has one of these ids, because an event's type cannot have a control character.
+START, END = "\0start", "\0end"
+# The choices for hiding what fewer than this percentage of the cases do.
+PERCENTAGES = (0, 1, 5, 20)
+
+_READABLE_PATHS = 32
+_MAX_ACTIVITIES = 40
+_MAX_PATHS = 80
+
+
+@dataclass(frozen=True, slots=True)
+class Discovery:
+    """A monitor's process. A path is an edge of the view's graph, or one from `START` or to `END`."""
+
+    activities: dict[str, Json]
+    paths: list[Json]
+    returns: list[Json]
+    case_count: int
+    typical_ms: int | None
+
+    @property
+    def open_count(self) -> int:
+        """The cases that have not reached an end."""
+        return sum(activity["open_count"] for activity in self.activities.values())
+
+    @property
+    def systems(self) -> list[tuple[str, int]]:
+        """Each system with its number of steps, the busiest first."""
+        steps: Counter[str] = Counter()
+        for activity in self.activities.values():
+            steps[activity["system"]] += activity["count"]
+        return steps.most_common()
+
+    @property
+    def readable_percentage(self) -> int:
+        """The least of `PERCENTAGES` at which the graph is no tangle."""
+        return next((it for it in PERCENTAGES if len(self.select(it)[1]) <= _READABLE_PATHS), PERCENTAGES[-1])
+
+    def select(self, percentage: int) -> tuple[list[Json], list[Json]]:
+        """Return the activities and paths without the rare ones. Stuck cases always show, and so do usual ways."""
+        least = self.case_count * percentage / 100
+        wanted = [it for it in self.activities.values() if it["count"] >= least or it["stuck_count"]]
+        activities = sorted(wanted or self.activities.values(), key=lambda it: not it["stuck_count"])[:_MAX_ACTIVITIES]
+        ids = {START, END, *(it["id"] for it in activities)}
+        paths = {Edge(it["source"], it["target"], it["count"]): it for it in self.paths}
+        edges = sorted((it for it in paths if {it.source, it.target} <= ids), key=lambda it: -it.weight)
+        usual_exits = {edge.source: edge for edge in reversed(edges) if edge.source != edge.target}
+        needed = {*span_tree(START, edges), *usual_exits.values()}
+        common = [edge for edge in edges if edge.weight >= least and edge not in needed]
+        shown = {*needed, *common[: max(_MAX_PATHS - len(needed), 0)]}
+        return activities, [paths[edge] for edge in edges if edge in shown]
+
+
+def discover(graph: Json, variants: list[Json]) -> Discovery:
+    """Join the view's two answers. The most frequent variants are enough."""
+    ends = {it["id"] for it in graph["activities"] if it["is_end"]}
+    complete = [it for it in variants if any(step["id"] in ends for step in it["activities"])]
+    # A complete case may have further steps, such as a mail after the delivery.
+    past_end: Counter[str] = Counter()
+    for variant in complete:
+        past_end[variant["activities"][-1]["id"]] += variant["case_count"]
+    activities, paths = {}, list(graph["edges"])
+    for it in graph["activities"]:
+        ended = it["end_count"] if it["is_end"] else min(past_end[it["id"]], it["end_count"])
+        activities[it["id"]] = it | {"open_count": it["end_count"] - ended}
+        paths.append({"source": START, "target": it["id"], "count": it["start_count"], "typical_ms": None})
+        paths.append({"source": it["id"], "target": END, "count": ended, "typical_ms": None})
+    ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it["system"], it["via"])}
+    paths = [it | {"is_return": (it["source"], it["target"]) in ways_back} for it in paths if it["count"]]
+    return Discovery(activities, paths, graph["returns"], graph["case_count"], _median_duration(complete))
+
+
+def _find_ways_back(graph: Json, system: str, via: str) -> set[tuple[str, str]]:
+    """Return the edges that lead back to a system from those activities of another one that its cases get to."""
+    home, away = ({it["id"] for it in graph["activities"] if it["system"] == name} for name in (system, via))
+    edges = [(it["source"], it["target"]) for it in graph["edges"]]
+    reached: set[str] = set()
+    found = home
+    while found := {target for source, target in edges if source in found and target in away} - reached:
+        reached |= found
+    return {(source, target) for source, target in edges if source in reached and target in home}
+
+
+def _median_duration(variants: list[Json]) -> int | None:
+    """The view knows only each variant's mean, so that stands for each of its cases."""
+    ordered = sorted(variants, key=lambda it: it["mean_ms"])
+    counts = list(accumulate(it["case_count"] for it in ordered))
+    return next((it["mean_ms"] for it, count in zip(ordered, counts, strict=True) if 2 * count >= counts[-1]), None)

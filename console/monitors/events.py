@@ -1,0 +1,39 @@
+"""The outside events that a cluster has received."""
+
+from __future__ import annotations
+
+import json
+
+from django.http import HttpResponse
+from django.views.decorators.http import require_GET
+
+from console.samples import EVENT_REQUEST
+from console.workflows.page import ViewPage, view_page
+from console.workflows.values import present_value
+from provisioning.errors import NoView
+from tenants.roles import Permission
+
+
+@require_GET
+@view_page("events")
+def received_events(page: ViewPage) -> HttpResponse:
+    """List the events, the newest first."""
+    try:
+        types = page.ask("event-types")["items"]
+    except NoView as error:
+        return page.render("monitors/events", {"problem": error.message})
+    # A subject is usually a business key.
+    filters = ("type", "source", *(["subject"] if Permission.VARIABLES_READ in page.actor.permissions else []))
+    wanted = {name: page.request.GET.get(name, "").strip() for name in filters}
+    found = page.ask_part("events", **wanted, cursor=page.request.GET.get("cursor"))
+    for event in found["items"]:
+        if event.get("data") is not None:
+            event["content"] = present_value({"value": json.dumps(event["data"], ensure_ascii=False)})
+    context = {
+        "found": found,
+        "wanted": wanted,
+        "types": sorted({it["type"] for it in types}),
+        "sources": sorted({it["source"] for it in types}),
+        "event_request": EVENT_REQUEST,
+    }
+    return page.render_list("monitors/events", context, found)

@@ -1,0 +1,134 @@
+"""Sends a request to a cluster's view, and turns its refusals into errors.
+
+A call runs in the request's transaction, because that carries the row-level security scope. The transaction has locked
+no row at that point, and the client's timeouts end the call before the database would end the transaction.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Any
+
+from django.conf import settings
+from django.db import transaction
+
+from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
+from provisioning import policy, trust
+from provisioning.backends.engine.client import NodeResponse
+from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
+from provisioning.selectors import ClusterDetail
+from tenants import audit, tokens
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+_REFUSALS: Mapping[int, type[ControlPlaneError]] = {
+    HTTPStatus.BAD_REQUEST: InvalidRequest,
+    HTTPStatus.NOT_FOUND: NotFound,
+    HTTPStatus.METHOD_NOT_ALLOWED: NotFound,
+    HTTPStatus.CONFLICT: Conflict,
+    HTTPStatus.UNPROCESSABLE_ENTITY: SearchTooBroad,
+}
+_TOO_LARGE = (
+    HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
+    HTTPStatus.REQUEST_URI_TOO_LONG,
+    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
+)
+_UNREACHABLE = (
+    "Flowplane cannot reach this cluster’s view. Try again soon. If the cluster is healthy and this goes on, an "
+    "operator has to check the connection from Flowplane to the cluster’s address."
+)
+_NOT_ACCEPTED = (
+    "The engine does not accept Flowplane’s access token. That is expected during an upgrade, and while its tokens "
+    "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
+)
+_UNCONFIRMED = (
+    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
+    "exports or monitors before you send it again."
+)
+
+
+def change(
+    actor: Actor,
+    cluster: ClusterDetail,
+    path: str,
+    body: bytes,
+    *,
+    action: str,
+    known: audit.Changes,
+    method: str = "POST",
+) -> dict[str, Any]:
+    """Send a request that no rollback can undo. Audit it here if its outcome stays unknown."""
+    # A database that cannot take the audit event must refuse now, while nothing has changed.
+    with transaction.atomic():
+        audit.record(actor, action=action, target=cluster.row)
+        transaction.set_rollback(True)
+    try:
+        return send(actor, cluster, method, path, body, is_change=True)
+    except OutcomeUnknown:
+        audit.record(actor, action=action, target=cluster.row, changes={**known, "confirmed": (None, False)})
+        raise
+
+
+def encode(body: Mapping[str, Any]) -> bytes:
+    """Return a body as JSON. Raises `InvalidRequest`."""
+    try:
+        return json.dumps(body, allow_nan=False).encode()
+    except (ValueError, RecursionError):
+        raise InvalidRequest("The repair has a number that is not finite, or is nested too deeply.") from None
+
+
+def send(
+    actor: Actor,
+    cluster: ClusterDetail,
+    method: str,
+    target: str,
+    body: bytes | None = None,
+    *,
+    is_change: bool = False,
+) -> dict[str, Any]:
+    """Return the view's answer. The caller has checked the actor's right to read or to write."""
+    row = cluster.row
+    refusal = policy.view_refusal(
+        cluster.situation,
+        has_endpoint=bool(row.endpoint_grpc),
+        is_about_exports=target.startswith("exports"),
+        is_about_events=target.startswith(("event", "monitors")),
+    )
+    policy.enforce(refusal)
+    if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
+        raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
+    token = tokens.issue_view_token(actor, row.audience_id)
+    try:
+        response = ViewClient(row.endpoint_grpc, authority=authority).request(method, target, token=token, body=body)
+    except NoResponse as error:
+        if is_change and error.was_sent:
+            raise OutcomeUnknown(_UNCONFIRMED, internal=str(error)) from None
+        raise ViewUnreachable(_UNREACHABLE, internal=str(error)) from None
+    if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
+        return answer
+    if response.status == HTTPStatus.FORBIDDEN:
+        # The callers have checked the other two scopes.
+        actor.require(Permission.VARIABLES_READ)
+    raise _error_of(response, is_change=is_change)
+
+
+def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
+    problem, status = response.content, response.status
+    sentence = str(problem.get("detail", "")) if isinstance(problem, dict) else ""
+    internal = f"the view's endpoint responded with {status}"
+    if sentence and status in _REFUSALS:
+        return _REFUSALS[status](sentence)
+    if status in _TOO_LARGE:
+        return InvalidRequest("The request is too large for the view. Use shorter filters, or fewer instances.")
+    if status == HTTPStatus.UNAUTHORIZED:
+        return ViewUnreachable(_NOT_ACCEPTED, internal=internal)
+    if status == HTTPStatus.NOT_IMPLEMENTED:
+        return NoView("This cluster’s engine was started without its view. An operator can turn the view on.")
+    # A node also responds with 503 when its view is slow, and the request may then have arrived.
+    if is_change and not (sentence and problem.get("title") == "NOT_CURRENT"):
+        return OutcomeUnknown(_UNCONFIRMED, internal=internal)
+    is_explained = sentence and status == HTTPStatus.SERVICE_UNAVAILABLE
+    return ViewUnreachable(sentence if is_explained else _UNREACHABLE, internal=internal)
