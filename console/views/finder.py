@@ -37,7 +37,7 @@ _VIEW_PAGES = (
     ("Timers", "view_timers"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
-    ("Export to a search server", "view_exports"),
+    ("Exports: search, events, traces", "view_exports"),
 )
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 

@@ -168,11 +168,30 @@ DELIVERIES = _answer(_page(_DELIVERY))
 DELIVERY = _answer(_DELIVERY)
 DELIVERY_WITH_BODY = _answer(_shape("DeliveryWithBody", base=_DELIVERY, body=serializers.DictField()))
 
+
+def _only_for(kinds: str, field: Any = serializers.CharField, **options: Any) -> Any:
+    return field(required=False, help_text=f"Only for {kinds}.", **options)
+
+
+_DESTINATION = _shape(
+    "Destination",
+    origin=_only_for("a destination with a URL"),
+    authentication=_only_for("search"),
+    index_prefix=_only_for("search"),
+    kafka=_only_for("events to Kafka", _KAFKA),
+    topic=_only_for("events to Kafka"),
+    format=_only_for("traces"),
+    service_name=_only_for("traces"),
+)
 _EXPORT = _shape(
     "Export",
     "id kind created_at state lag_ms pending_count sent_count rejected_count lost_count error? error_at?",
-    destination=_shape("Destination", "origin authentication index_prefix")(),
+    destination=_DESTINATION(),
     includes_variables=serializers.BooleanField(),
+    includes_history=_only_for("events", serializers.BooleanField),
+    types=_only_for("events", serializers.ListField, child=serializers.CharField()),
+    processes=_only_for("events", serializers.ListField, child=serializers.CharField()),
+    sampling=_only_for("traces", serializers.FloatField),
 )
 EXPORTS = _answer(_shape("Exports", "total", items=_EXPORT(many=True)))
-EXPORT = _answer(_EXPORT)
+NEW_EXPORT = _answer(_shape("CreatedExport", base=_EXPORT, secret=_only_for("events to a webhook")))

@@ -14,6 +14,7 @@ import msgspec
 from flowplane_engine.node.clock import read_wall_ms
 from flowplane_engine.view.alerts.webhooks import MAX_WEBHOOKS
 from flowplane_engine.view.outbound.addresses import parse_url
+from flowplane_engine.view.outbound.signatures import sign
 from flowplane_engine.view.times import DAY, MINUTE, SECOND, to_datetime
 
 if TYPE_CHECKING:
@@ -124,20 +125,17 @@ class Deliveries:
     async def _send(self, webhook: Webhook, delivery: int) -> tuple[int | None, str | None]:
         """Return the receiver's status, and what went wrong."""
         # Only views that send something pay for HTTP and the trusted certificates.
-        from flowplane_engine.view.outbound.https import HttpsClient, NoResponse  # noqa: PLC0415
+        from flowplane_engine.view.outbound.https import HttpsClient, NoResponse, describe_refusal  # noqa: PLC0415
 
         self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"
         message_id, body = self._database.execute(query, (delivery,)).fetchone()
-        headers = {"content-type": "application/json"} | webhook.sign(message_id, read_wall_ms() // SECOND, body)
+        headers = {"content-type": "application/json"} | sign(webhook.secret, message_id, read_wall_ms() // SECOND, body)
         try:
             status, _ = await self._client.request("POST", parse_url(webhook.url), headers, body)
         except NoResponse as error:
             return None, str(error)
-        if status < HTTPStatus.MULTIPLE_CHOICES:
-            return status, None
-        advice = " Redirects are not followed, so use the final URL." if status < HTTPStatus.BAD_REQUEST else ""
-        return status, f"The receiver responded with {status}.{advice}"
+        return status, describe_refusal(status)
 
     def _record(self, webhook: Webhook, delivery: int, status: int | None, error: str | None) -> None:
         query = "SELECT type, created_at, attempts + 1, rejections, state FROM deliveries WHERE id = ?"

@@ -1,21 +1,18 @@
-"""A webhook: where it leads, which alerts it wants, and how its messages are signed."""
+"""A webhook: where it leads, and which alerts it wants."""
 
 from __future__ import annotations
 
-import base64
-import hmac
 import secrets
 from typing import Final
 
 import msgspec
 
+from flowplane_engine.view.outbound.signatures import make_secret
 from flowplane_engine.view.stalls.stall import Reason
 
 MAX_WEBHOOKS: Final = 10
 # Release 1.4.0 would take these in `reasons` for damage, and lose all webhooks after a downgrade.
 LATER_REASONS: Final = (Reason.LAGGING_EXPORT,)
-_SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - not a secret
-_SECRET_BYTES: Final = 32
 
 
 class Webhook(msgspec.Struct, frozen=True, kw_only=True):
@@ -24,9 +21,7 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
     id: str = msgspec.field(default_factory=lambda: f"wh_{secrets.token_hex(8)}")
     name: str
     url: str
-    secret: str = msgspec.field(
-        default_factory=lambda: _SECRET_PREFIX + base64.b64encode(secrets.token_bytes(_SECRET_BYTES)).decode()
-    )
+    secret: str = msgspec.field(default_factory=make_secret)
     reasons: tuple[Reason, ...] = ()
     later_reasons: tuple[str, ...] = ()
     processes: tuple[str, ...] = ()
@@ -44,13 +39,3 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether an alert passes both filters."""
         reasons = self.all_reasons
         return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
-
-    def sign(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
-        """Return the headers that Standard Webhooks defines."""
-        key = base64.b64decode(self.secret.removeprefix(_SECRET_PREFIX))
-        signature = base64.b64encode(hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256"))
-        return {
-            "webhook-id": message_id,
-            "webhook-timestamp": str(seconds),
-            "webhook-signature": f"v1,{signature.decode()}",
-        }

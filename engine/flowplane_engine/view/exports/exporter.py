@@ -59,7 +59,7 @@ class Exporter:
         self._feed = feed
         self._follower = view.follower
         self._max_lag_ms = _MAX_LAG * view.settings.alert_delay_seconds * SECOND
-        self._destination = destination
+        self.destination = destination
         self._position = journal.read_position(export.id)
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
@@ -96,7 +96,7 @@ class Exporter:
         try:
             await self._keep_working()
         finally:
-            await self._destination.close()
+            await self.destination.close()
 
     async def _keep_working(self) -> None:
         retry_seconds = _IDLE_SECONDS
@@ -133,12 +133,12 @@ class Exporter:
         should_clean = now - self._cleaned_at > _CLEAN_UP_SECONDS
         is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self._journal.find_oldest(position)
         if position.failing_since or should_clean or is_unwatched:
-            if await self._destination.prepare():
+            if await self.destination.prepare():
                 position.source = position.row = 0
                 self._journal.store_position(self.export.id, position)
             self._reached_at = now
         if should_clean:
-            self._cleaning, self._cleaned_at = self._cleaning or self._destination.clean_up(), now
+            self._cleaning, self._cleaned_at = self._cleaning or self.destination.clean_up(), now
 
     async def _send_page(self) -> None:
         # After a rebuild, which may have begun while the destination got ready, the entries would point at other rows.
@@ -147,7 +147,7 @@ class Exporter:
         page = self._feed.read(self._position)
         rejected = 0
         if page.records:
-            rejected, self._reached_at = await self._destination.send(page.records), time.monotonic()
+            rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
         page.position.failing_since = None
@@ -155,7 +155,7 @@ class Exporter:
             self._position = page.position
             self._journal.store_position(self.export.id, self._position)
         if rejected:
-            self._note_error(self._destination.rejection)
+            self._note_error(self.destination.rejection)
 
     async def _clean_up(self) -> None:
         """A destination that refuses to delete still gets its records."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.exports.events.export import EventsExport
 from flowplane_engine.view.exports.search.export import SearchExport
 
 if TYPE_CHECKING:
@@ -11,6 +12,7 @@ if TYPE_CHECKING:
 
 KINDS: Final[dict[str, type[Export]]] = {
     "search": SearchExport,
+    "events": EventsExport,
 }
 
 

@@ -8,6 +8,7 @@ import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import h11
@@ -97,6 +98,14 @@ class HttpsClient:
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     return await asyncio.open_connection(address, target.port)
         raise NoResponse(f"The {self._noun} accepts no connection, or a firewall is in the way.")
+
+
+def describe_refusal(status: int) -> str | None:
+    """Return a sentence, unless a webhook's receiver has confirmed a request with this status."""
+    if status < HTTPStatus.MULTIPLE_CHOICES:
+        return None
+    advice = " Redirects are not followed, so use the final URL." if status < HTTPStatus.BAD_REQUEST else ""
+    return f"The receiver responded with {status}.{advice}"
 
 
 def _make_head(method: str, target: Target, headers: Mapping[str, str], length: int) -> h11.Request:

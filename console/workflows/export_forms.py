@@ -1,0 +1,193 @@
+"""A form for each destination of an export."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, ClassVar
+
+from django import forms
+
+from console.workflows.kafka import KafkaForm
+from console.workflows.page import Json
+
+# Browsers would otherwise fill in the member's own password.
+_SECRET = {"autocomplete": "new-password"}
+EVENT_TYPES = {
+    "flowplane.instance.started": "Instance started",
+    "flowplane.instance.completed": "Instance completed",
+    "flowplane.instance.canceled": "Instance cancelled",
+    "flowplane.instance.ended": "Instance ended with an unknown outcome",
+    "flowplane.element.started": "Step started",
+    "flowplane.element.completed": "Step completed",
+    "flowplane.element.terminated": "Step terminated",
+    "flowplane.incident.raised": "Incident raised",
+    "flowplane.incident.resolved": "Incident resolved",
+}
+
+
+def _url(help_text: str) -> forms.CharField:
+    return forms.CharField(
+        label="URL",
+        max_length=2000,
+        help_text=help_text,
+        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
+        error_messages={"required": "Enter a URL."},
+    )
+
+
+def _certificate() -> forms.CharField:
+    return forms.CharField(
+        label="CA certificate",
+        max_length=20_000,
+        required=False,
+        help_text="In PEM, if no public authority has signed the server’s certificate.",
+        widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
+    )
+
+
+class _SecretLines(forms.Textarea):
+    """As a password, the text does not return to the browser."""
+
+    def format_value(self, value: Any) -> None:
+        return None
+
+
+class ExportForm(forms.Form):
+    """A new export. All fields but its `options` describe the destination."""
+
+    kind: ClassVar[str]
+    title: ClassVar[str]
+    purpose: ClassVar[str]
+    options: ClassVar[tuple[str, ...]]
+
+    def as_request(self) -> Json:
+        """Return the body for the view."""
+        destination = dict(self.cleaned_data)
+        options = {name: destination.pop(name) for name in self.options}
+        return {"kind": self.kind, "destination": destination, **options}
+
+
+class SearchForm(ExportForm):
+    """Documents in a search server."""
+
+    kind, title, options = "search", "Search server", ("includes_variables",)
+    purpose = "Instances, steps and incidents in your OpenSearch or Elasticsearch, for full-text search and dashboards."
+
+    url = _url("Of OpenSearch or Elasticsearch: HTTPS, with a public address.")
+    username = forms.CharField(
+        label="User name",
+        max_length=2000,
+        required=False,
+        help_text="Give a user name with its password, or an API key.",
+        widget=forms.TextInput(attrs={"autocomplete": "off"}),
+    )
+    password = forms.CharField(max_length=2000, required=False, strip=False, widget=forms.PasswordInput(_SECRET))
+    api_key = forms.CharField(label="API key", max_length=2000, required=False, widget=forms.PasswordInput(_SECRET))
+    ca_certificate = _certificate()
+    index_prefix = forms.CharField(
+        max_length=100,
+        help_text="Each cluster needs its own. An index is named PREFIX.YEAR-MONTH-DAY.",
+        error_messages={"required": "Enter a prefix."},
+    )
+    includes_variables = forms.BooleanField(
+        label="Include variables", required=False, help_text="Everyone who can read these indices then sees them."
+    )
+
+
+class _EventsForm(ExportForm):
+    kind, options = "events", ("types", "processes", "includes_history", "includes_variables")
+
+    types = forms.MultipleChoiceField(
+        label="Only these events",
+        choices=list(EVENT_TYPES.items()),
+        required=False,
+        widget=forms.CheckboxSelectMultiple,
+        help_text="Without a choice, the export sends all of these.",
+    )
+    processes = forms.CharField(label="Only in these processes", required=False, help_text="IDs, separated by commas.")
+    includes_history = forms.BooleanField(
+        label="Begin with the history", required=False, help_text="Otherwise the export sends what happens from now on."
+    )
+    includes_variables = forms.BooleanField(
+        label="Include variables", required=False, help_text="Everyone who can read these events then sees them."
+    )
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.order_fields([name for name in self.fields if name not in self.options])
+
+    def clean_processes(self) -> list[str]:
+        return str(self.cleaned_data["processes"]).replace(",", " ").split()
+
+
+class TopicForm(_EventsForm, KafkaForm):
+    """Events in a Kafka topic."""
+
+    title = "Events to Kafka"
+    purpose = "What happens to each instance, as CloudEvents in a topic of yours, in order and at least once."
+
+    topic = forms.CharField(max_length=249, error_messages={"required": "Enter a topic."})
+
+    def as_request(self) -> Json:
+        """Return the body for the view."""
+        request = super().as_request()
+        return request | {"destination": {"topic": request["destination"].pop("topic"), "kafka": request["destination"]}}
+
+
+class ReceiverForm(_EventsForm):
+    """Events for a webhook."""
+
+    title = "Events to a webhook"
+    purpose = "What happens to each instance, as CloudEvents in signed requests, in order and at least once."
+
+    url = _url("HTTPS, with a public address. Afterwards only its host is shown.")
+    ca_certificate = _certificate()
+
+
+class TracesForm(ExportForm):
+    """Spans for a collector."""
+
+    kind, title, options = "traces", "Traces", ("sampling",)
+    purpose = "Each instance as a trace in your OpenTelemetry collector or Zipkin, joined with its caller and workers."
+
+    url = _url("HTTPS, with a public address. Without a path, the format’s usual one is used.")
+    format = forms.ChoiceField(
+        choices=[("otlp", "OTLP over HTTP"), ("zipkin", "Zipkin")], initial="otlp", widget=forms.RadioSelect
+    )
+    headers = forms.CharField(
+        max_length=20_000,
+        required=False,
+        help_text="One in each line, such as Authorization: Bearer TOKEN.",
+        widget=_SecretLines(attrs={"rows": 2, "spellcheck": "false", "autocomplete": "off"}),
+    )
+    ca_certificate = _certificate()
+    service_name = forms.CharField(max_length=200, required=False, help_text="Without one, it is flowplane-engine.")
+    sampling = forms.CharField(
+        label="Sampling in %",
+        initial="100",
+        help_text="The share of the instances that are traced, unless their caller decides.",
+        widget=forms.TextInput(attrs={"inputmode": "decimal"}),
+        error_messages={"required": "Enter a percentage."},
+    )
+
+    def clean_headers(self) -> dict[str, str]:
+        """Return the values by name. OpenTelemetry's own settings have = between the two."""
+        lines = [re.split("[:=]", it, maxsplit=1) for it in self.cleaned_data["headers"].splitlines() if it.strip()]
+        if any(len(parts) == 1 for parts in lines):
+            raise forms.ValidationError("Write each header as Name: value.")
+        return {name.strip(): value.strip() for name, value in lines}
+
+    def clean_sampling(self) -> float:
+        """Return a share from 0 to 1."""
+        text = self.cleaned_data["sampling"].removesuffix("%").strip().replace(",", ".")
+        if not re.fullmatch(r"[0-9]*\.?[0-9]+", text) or (share := float(text) / 100) > 1:
+            raise forms.ValidationError("Enter a percentage from 0 to 100.")
+        return round(share, 12)
+
+
+FORMS: dict[str, type[ExportForm]] = {
+    "search": SearchForm,
+    "kafka": TopicForm,
+    "webhook": ReceiverForm,
+    "traces": TracesForm,
+}

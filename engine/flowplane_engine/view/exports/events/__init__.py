@@ -1,0 +1,1 @@
+"""Sends transitions as CloudEvents to a Kafka topic or a signed webhook."""

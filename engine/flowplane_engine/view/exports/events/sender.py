@@ -1,0 +1,74 @@
+"""Sends events in batches, each only after the one before it was confirmed. So no failure skips or reorders any."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.exports.destination import Destination, ExportFailed
+from flowplane_engine.view.exports.events.encoding import encode, shorten
+from flowplane_engine.view.exports.transitions.transition import Transition
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from flowplane_engine.view.exports.events.encoding import Encoded
+
+# Below what common web servers accept by default.
+BATCH_BYTES: Final = 96 * 1024
+
+
+class TooLarge(Exception):
+    """The destination has refused a whole batch because of its size."""
+
+
+class Sender(Destination[Transition]):
+    """What all destinations of events share."""
+
+    rejection = "Some events were too large for the destination. They were sent without their long values."
+
+    def __init__(self, source: str) -> None:
+        self._source = source
+        # Of the page that is being sent. Without these, a destination that limits its rate might never get the rest.
+        self._confirmed: dict[str, bool] = {}
+
+    async def send(self, records: Sequence[Transition]) -> int:
+        """Send the events, and return how many of them had to be shortened."""
+        await self._send_all([encode(self._source, it) for it in records if it.id not in self._confirmed])
+        confirmed, self._confirmed = self._confirmed, {}
+        return sum(confirmed.get(it.id, False) for it in records)
+
+    async def _send_all(self, events: list[Encoded]) -> None:
+        for batch in _pack(events):
+            await self._send_or_split(batch)
+
+    @abstractmethod
+    async def _send_batch(self, batch: list[Encoded]) -> None:
+        """Return when the destination has confirmed all of it. Raises `TooLarge` and `ExportFailed`."""
+
+    async def _send_or_split(self, batch: list[Encoded]) -> None:
+        try:
+            await self._send_batch(batch)
+        except TooLarge:
+            if half := len(batch) // 2:
+                await self._send_or_split(batch[:half])
+                await self._send_or_split(batch[half:])
+            elif not batch[0].is_shortened:
+                await self._send_or_split([shorten(self._source, batch[0].transition)])
+            else:
+                raise ExportFailed("The destination takes no event, however short. Raise its limit on size.") from None
+        else:
+            self._confirmed |= {it.transition.id: it.is_shortened for it in batch}
+
+
+def _pack(events: list[Encoded]) -> Iterator[list[Encoded]]:
+    batch: list[Encoded] = []
+    size = 0
+    for event in events:
+        if batch and size + len(event.content) > BATCH_BYTES:
+            yield batch
+            batch, size = [], 0
+        batch.append(event)
+        size += len(event.content)
+    if batch:
+        yield batch
