@@ -39,7 +39,7 @@ _VIEW_PAGES = (
     ("Received events", "view_received_events"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
-    ("Export to a search server", "view_exports"),
+    ("Exports: search, events, traces", "view_exports"),
 )
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 
