@@ -41,6 +41,7 @@ OVERRIDABLE_SETTINGS = tuple(
         "CAMUNDA_LICENSE_KEY",
         "CAMUNDA_LICENSE_KEY_FILE",
         "ENGINE_PORTS",
+        "ENGINE_PRIVATE_NETWORKS",
         "ENGINE_RELEASES",
         "ENGINE_MEMORY_MB",
         "UNDO_WINDOW_SECONDS",
@@ -52,6 +53,7 @@ OVERRIDABLE_SETTINGS = tuple(
         "TRUSTED_PROXIES",
         "LOG_FORMAT",
         "LOG_REQUESTS",
+        *("TRACES_URL", "TRACES_PERCENT"),
         "METRICS_TOKEN",
         "METRICS_TOKEN_FILE",
     )
