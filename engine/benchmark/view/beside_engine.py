@@ -22,10 +22,13 @@ from benchmark.running_node import RunningNode
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from benchmark.measuring import Run
+
 PAIRS = 20
 ROUND_SECONDS = 3
 RATE = 200
 AGE_SECONDS = 60
+COST_LOAD = "--process", "order", "--callers", "16", "--rate", str(RATE), "--seconds", str(ROUND_SECONDS)
 # Student's t for 95 % and 19 degrees of freedom.
 _T = 2.093
 _PROBE_PAUSE_SECONDS = 0.4
@@ -33,7 +36,6 @@ _PROBE_PAUSE_SECONDS = 0.4
 
 def measure_cost(program: list[str], folder: Path) -> list[Figure]:
     """Compare the engine's CPU for an order with and without a view, at the same rate."""
-    load = ["--process", "order", "--callers", "16", "--rate", str(RATE), "--seconds", str(ROUND_SECONDS)]
     with (
         RunningNode(program, folder / "with") as node,
         RunningNode([*program, "--view", "no"], folder / "without") as bare,
@@ -42,20 +44,26 @@ def measure_cost(program: list[str], folder: Path) -> list[Figure]:
             target.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=False), workers(bare, ORDER, streams=False):
             for target in (node, bare):
-                run_round(target, *load)
+                run_round(target, *COST_LOAD)
             before = cpu_seconds(node.list_view())
-            pairs = [(run_round(node, *load), run_round(bare, *load)) for _ in range(PAIRS)]
+            pairs = [(run_round(node, *COST_LOAD), run_round(bare, *COST_LOAD)) for _ in range(PAIRS)]
             view_ms = (
                 (cpu_seconds(node.list_view()) - before) * 1000 / sum(run.rate * ROUND_SECONDS for run, _ in pairs)
             )
+    ratio, method = compare_pairs(pairs)
+    method += f". The view itself takes {view_ms:.2f} ms"
+    return [Figure("engine's CPU for an order, with the view", ratio, 1.05, "x", method)]
+
+
+def compare_pairs(pairs: list[tuple[Run, Run]]) -> tuple[float, str]:
+    """Return the CPU of the first rounds relative to the second ones, and how certain that is."""
     logarithms = [math.log(run.cpu_ms / other.cpu_ms) for run, other in pairs]
     mean, margin = statistics.mean(logarithms), _T * statistics.stdev(logarithms) / math.sqrt(PAIRS)
     method = (
         f"{PAIRS} interleaved pairs at {RATE} orders/s; 95 % interval {math.exp(mean - margin):.2f} to "
-        f"{math.exp(mean + margin):.2f}; {statistics.mean(other.cpu_ms for _, other in pairs):.2f} ms without. "
-        f"The view itself takes {view_ms:.2f} ms"
+        f"{math.exp(mean + margin):.2f}; {statistics.mean(other.cpu_ms for _, other in pairs):.2f} ms without"
     )
-    return [Figure("engine's CPU for an order, with the view", math.exp(mean), 1.05, "x", method)]
+    return math.exp(mean), method
 
 
 def measure_age(program: list[str], folder: Path) -> list[Figure]:

@@ -1,5 +1,6 @@
 """A real OpenTelemetry collector on loopback, and a backend for it that keeps the spans."""
 
+import gzip
 import threading
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -12,7 +13,9 @@ from tests.servers.processes import reserve_port, serving
 class _Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         backend = self.server
-        request = ExportTraceServiceRequest.FromString(self.rfile.read(int(self.headers["content-length"])))
+        content = self.rfile.read(int(self.headers["content-length"]))
+        is_packed = self.headers["content-encoding"] == "gzip"
+        request = ExportTraceServiceRequest.FromString(gzip.decompress(content) if is_packed else content)
         status, headers, body = backend.responses.pop(0) if backend.responses else (200, {}, b"")
         backend.requests.append((self.path, dict(self.headers)))
         if status == 200:
@@ -72,5 +75,5 @@ def running_collector(backend):
         command = [files("rotel") / "rotel-agent", "start", "--batch-timeout", "50ms"]
         command += ["--otlp-http-endpoint", f"127.0.0.1:{port}", "--otlp-grpc-endpoint", f"127.0.0.1:{grpc_port}"]
         command += ["--otlp-exporter-endpoint", backend.url, "--otlp-exporter-protocol", "http"]
-        with serving([*command, "--otlp-exporter-compression", "none"], port):
+        with serving(command, port):
             yield f"http://127.0.0.1:{port}"
