@@ -47,7 +47,7 @@ from provisioning.policy.operations import (
     is_control_relevant,
     permission_for_control,
 )
-from provisioning.policy.workflows import view_refusal
+from provisioning.policy.workflows import export_refusal, view_refusal
 
 __all__ = [
     "DEFAULT_ARCHIVE_DAYS",
@@ -80,6 +80,7 @@ __all__ = [
     "rolls_back",
     "second_backup_refusal",
     "time_refusal",
+    "export_refusal",
     "view_refusal",
     "waiting_reason",
 ]

@@ -47,3 +47,12 @@ def view_refusal(
     if not has_endpoint:
         return EngineNotRunning("This cluster’s engine has not started yet. Try again when the cluster is healthy.")
     return None
+
+
+def export_refusal(situation: Situation, kind: str) -> NoView | None:
+    """Return why the cluster's release cannot have this kind of export, or None."""
+    if kind == "search" or not situation.is_managed or takes_events(situation.release):
+        return None
+    return NoView(
+        f"Engine release {situation.release} exports no {kind}. Upgrade the cluster to {FIRST_EVENTS_RELEASE} or later."
+    )

@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from common.errors import InvalidRequest, NotFound
+from provisioning import policy
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import change, encode, send
 from tenants import audit
@@ -28,7 +29,6 @@ STALL_REASONS = (
     "lagging_export",
     "waiting_case",
 )
-EXPORT_KINDS = ("search",)
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
 _GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}"}
@@ -131,6 +131,7 @@ def create_export(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, An
     """Create an export, and return it. With variables, that needs `variables:read`. Raises as `start_repair`."""
     actor.require(Permission.WORKFLOWS_WRITE)
     actor.require(Permission.WORKFLOWS_READ)
+    policy.enforce(policy.export_refusal(cluster.situation, body["kind"]))
     action = "cluster.export_created"
     export = change(actor, cluster, "exports", encode(body), action=action, known={})
     audit.record(actor, action=action, target=cluster.row, changes=_name("export", export["id"]))

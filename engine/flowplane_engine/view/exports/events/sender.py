@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.destination import Destination, ExportFailed
@@ -29,36 +30,39 @@ class Sender(Destination[Transition]):
 
     def __init__(self, source: str) -> None:
         self._source = source
-        # Of the page that is being sent. Without these, a destination that limits its rate might never get the rest.
+        # Both outlast a failure, so that a retry begins with the very batch that was not confirmed.
+        self._batches: deque[list[Encoded]] = deque()
         self._confirmed: dict[str, bool] = {}
 
     async def send(self, records: Sequence[Transition]) -> int:
         """Send the events, and return how many of them had to be shortened."""
-        await self._send_all([encode(self._source, it) for it in records if it.id not in self._confirmed])
+        await self._send_batches()
+        self._batches.extend(_pack([encode(self._source, it) for it in records if it.id not in self._confirmed]))
+        await self._send_batches()
         confirmed, self._confirmed = self._confirmed, {}
-        return sum(confirmed.get(it.id, False) for it in records)
-
-    async def _send_all(self, events: list[Encoded]) -> None:
-        for batch in _pack(events):
-            await self._send_or_split(batch)
+        return sum(confirmed[it.id] for it in records)
 
     @abstractmethod
     async def _send_batch(self, batch: list[Encoded]) -> None:
         """Return when the destination has confirmed all of it. Raises `TooLarge` and `ExportFailed`."""
 
-    async def _send_or_split(self, batch: list[Encoded]) -> None:
-        try:
-            await self._send_batch(batch)
-        except TooLarge:
-            if half := len(batch) // 2:
-                await self._send_or_split(batch[:half])
-                await self._send_or_split(batch[half:])
-            elif not batch[0].is_shortened:
-                await self._send_or_split([shorten(self._source, batch[0].transition)])
+    async def _send_batches(self) -> None:
+        while self._batches:
+            try:
+                await self._send_batch(self._batches[0])
+            except TooLarge:
+                smaller = self._reduce(self._batches[0])
+                self._batches.popleft()
+                self._batches.extendleft(reversed(smaller))
             else:
-                raise ExportFailed("The destination takes no event, however short. Raise its limit on size.") from None
-        else:
-            self._confirmed |= {it.transition.id: it.is_shortened for it in batch}
+                self._confirmed |= {it.transition.id: it.is_shortened for it in self._batches.popleft()}
+
+    def _reduce(self, batch: list[Encoded]) -> list[list[Encoded]]:
+        if half := len(batch) // 2:
+            return [batch[:half], batch[half:]]
+        if batch[0].is_shortened:
+            raise ExportFailed("The destination takes no event, however short. Raise its limit on size.")
+        return [[shorten(self._source, batch[0].transition)]]
 
 
 def _pack(events: list[Encoded]) -> Iterator[list[Encoded]]:
