@@ -12,6 +12,7 @@ from flowplane_engine.core.variables import split
 from flowplane_engine.view.store.definitions import Definitions, Role
 from flowplane_engine.view.store.end_order import EndOrder
 from flowplane_engine.view.store.tallies import Change, Tallies
+from flowplane_engine.view.store.traces import Traces
 
 if TYPE_CHECKING:
     import sqlite3
@@ -40,6 +41,7 @@ class Elements:
         self.is_restoring = False
         self.tallies = Tallies()
         self.definitions = Definitions(database)
+        self.traces = Traces(database)
         self.order = EndOrder(database, partition)
         self._database = database
         self._execute = database.execute
@@ -91,6 +93,7 @@ class Elements:
             (event.key, event.process_key, process_id, self.now, event.parent_key or None, root, self.is_restoring),
         )
         self._add(event.key, event.key, None, step, 0)
+        self.traces.add_instance(event)
         self.tallies.count(Change.STARTED, process_id, self.now)
 
     def _enter(self, event: e.ElementEntered) -> None:
@@ -116,7 +119,8 @@ class Elements:
 
     def _leave(self, event: e.ElementLeft) -> None:
         key, now, execute = event.key, self.now, self._execute
-        step_id = self.locate(key)[1]
+        instance, step_id = self.locate(key)
+        assert instance is not None
         del self._places[key]
         step, is_terminated = self.definitions.find_step(step_id), event.how is e.Exit.TERMINATED
         query = "SELECT waiting_since FROM elements WHERE key = ?"
@@ -130,7 +134,10 @@ class Elements:
             self.tallies.add_wait(step_id, since, now)
         elif step.role != Role.PROCESS:
             self._interrupted.append((step_id, since))
-        execute(_END, ("terminated" if is_terminated else "completed", now, *self.order.place_end(key), key))
+        state = "terminated" if is_terminated else "completed"
+        if not self.is_restoring:
+            self.traces.end_span(instance, key, state, now)
+        execute(_END, (state, now, *self.order.place_end(key), key))
         if step.role == Role.PROCESS:
             state = "canceled" if is_terminated else "completed"
             execute("UPDATE instances SET state = ?, ended_at = ? WHERE key = ?", (state, now, key))
