@@ -131,7 +131,9 @@ class TopicForm(_EventsForm, KafkaForm):
     def as_request(self) -> Json:
         """Return the body for the view."""
         request = super().as_request()
-        return request | {"destination": {"topic": request["destination"].pop("topic"), "kafka": request["destination"]}}
+        return request | {
+            "destination": {"topic": request["destination"].pop("topic"), "kafka": request["destination"]}
+        }
 
 
 class ReceiverForm(_EventsForm):

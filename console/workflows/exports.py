@@ -44,7 +44,11 @@ def export_new(page: ViewPage) -> HttpResponse:
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
-            return page.render("export_secret", {"export": export}) if "secret" in export else redirect(page.url("exports"))
+            return (
+                page.render("export_secret", {"export": export})
+                if "secret" in export
+                else redirect(page.url("exports"))
+            )
     return page.render("export_new", {"form": form}, status_of(form))
 
 

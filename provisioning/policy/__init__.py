@@ -67,6 +67,7 @@ __all__ = [
     "change_refusal",
     "control_refusal",
     "enforce",
+    "export_refusal",
     "format_instant",
     "is_backup_use_relevant",
     "is_change_relevant",
@@ -80,7 +81,6 @@ __all__ = [
     "rolls_back",
     "second_backup_refusal",
     "time_refusal",
-    "export_refusal",
     "view_refusal",
     "waiting_reason",
 ]

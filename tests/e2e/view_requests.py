@@ -14,6 +14,9 @@ CONSOLE_PAGES = (
     "alerts?webhook={request_text}",
     "exports",
     "exports/new",
+    "exports/new?to=kafka",
+    "exports/new?to=webhook",
+    "exports/new?to=traces",
     "find?q={instance_key}",
     "find?q={process_id}",
     "decoder?instance={instance_key}",
@@ -130,6 +133,24 @@ class ViewRequests:
         self._expect(404, "DELETE", "exports/{export_credentials}")
         assert self._customer.submit(self._address("exports/new"), api_key=secret, **form)
         assert self._customer.submit(self._address(f"exports/{self._wait_for_failed_export()}/delete"))
+        self._export_events_and_traces(url, secret)
+
+    def _export_events_and_traces(self, url, secret):
+        name, processes = self._names["export_URL"], self._names["process_id"]
+        kafka = {"bootstrap_servers": f"localhost:{free_port()}", "username": secret, "password": secret}
+        events = {"kind": "events", "processes": [processes], "includes_history": True, "includes_variables": True}
+        self._expect(400, "POST", "exports", events | {"destination": {"url": url}, "types": [secret]})
+        for body in (
+            events | {"destination": {"url": url}},
+            events | {"destination": {"kafka": kafka, "topic": name}},
+            {"kind": "traces", "destination": {"url": url, "headers": {"key": secret}, "service_name": name}},
+        ):
+            self._expect(201, "POST", "exports", body)
+        assert self._customer.submit(self._address("exports/new?to=kafka"), topic=name, tls="on", **kafka)
+        assert self._customer.submit(self._address("exports/new?to=webhook"), url=url, processes=processes)
+        self._wait_for_failed_export()
+        for export in self._expect(200, "GET", "exports").json()["items"]:
+            assert self._customer.submit(self._address(f"exports/{export['id']}/delete"))
 
     def ask_in_vain(self, status):
         """Ask a view that cannot answer."""

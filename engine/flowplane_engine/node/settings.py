@@ -124,7 +124,12 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
     add("view-disk", "MEGABYTES", "how large its history may grow (%(default)s)", type=_parse_megabytes, default="1024")
     add("alert-delay", "SECONDS", "a stall opens an alert after this (%(default)s)", type=_parse_delay, default="60")
-    add("webhook-networks", "CIDR,...", "private networks for webhooks, exports and sources (none)", type=_parse_networks)
+    add(
+        "webhook-networks",
+        "CIDR,...",
+        "private networks for webhooks, exports and sources (none)",
+        type=_parse_networks,
+    )
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", "the bucket in that store")

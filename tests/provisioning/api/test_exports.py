@@ -1,4 +1,4 @@
-"""A cluster's export through the REST API and the console, with a real engine behind them."""
+"""A cluster's exports through the REST API and the console, with a real engine behind them."""
 
 import re
 
@@ -24,6 +24,7 @@ SCOPES = "clusters:read", "workflows:read", "workflows:write"
 def exports(cluster, view_engine):
     """The address of the cluster's page. The REST route has /api/v1 before it."""
     view_engine.serve(cluster)
+    view_engine.delete_exports()
     return f"/clusters/{cluster.pk}/view/exports"
 
 
@@ -73,6 +74,54 @@ def test_a_member_sets_an_export_up_reads_its_error_and_removes_it(exports, view
     assert [it.post(removal).status_code for it in (viewer, client)] == [403, 302]
     assert client.get(removal).status_code == 404
     assert_audited_by_id(export_id)
+
+
+def test_a_program_exports_events_and_traces(exports, view_engine, bearer, alice):
+    client, exports = bearer(alice, *SCOPES), f"/api/v1{exports}"
+    kafka = {"bootstrap_servers": f"localhost:{view_engine.port}", "username": "ann", "password": "hidden"}
+    webhook = {"kind": "events", "destination": {"url": view_engine.webhook_url}, "types": ["incident.*"]}
+    topic = {"kind": "events", "destination": {"kafka": kafka, "topic": "orders"}, "includes_history": True}
+    traces = {"kind": "traces", "destination": {"url": view_engine.webhook_url, "headers": {"key": "hidden"}}}
+    for wrong in ([], {}, webhook | {"kind": ["events"]}, webhook | {"sampling": 1}, traces | {"sampling": 2}):
+        assert client.post(exports, wrong, format="json").status_code == 400
+    created = [client.post(exports, body, format="json").json() for body in (webhook, topic, traces)]
+    assert [it.get("secret", "")[:6] for it in created] == ["whsec_", "", ""]
+    listed = client.get(exports)
+    first, second, third = listed.json()["items"]
+    assert first["types"] == ["flowplane.incident.raised", "flowplane.incident.resolved"]
+    assert (second["destination"]["topic"], second["includes_history"], third["sampling"]) == ("orders", True, 1)
+    assert [word for word in ("hidden", "whsec_") if word in listed.text] == []
+
+
+def test_a_member_sets_each_kind_up_and_sees_the_secret_once(exports, view_engine, browser, bob):
+    client, url = browser(bob), view_engine.webhook_url
+    webhook = {"url": url, "types": ["flowplane.incident.raised"], "processes": "a, b"}
+    (secret,) = set(re.findall('whsec_[^<"]+', client.post(f"{exports}/new?to=webhook", webhook).text))
+    kafka = {"bootstrap_servers": f"localhost:{view_engine.port}", "tls": "on", "topic": "orders"}
+    assert client.post(f"{exports}/new?to=kafka", kafka).status_code == 302
+    traces = {"url": url, "format": "zipkin", "headers": "Authorization: Basic hidden==\r\n", "sampling": " 12,5 %"}
+    for wrong, sentence in [({"sampling": "101"}, "from 0 to 100"), ({"headers": "topsecret"}, "Name: value")]:
+        refused = client.post(f"{exports}/new?to=traces", traces | wrong).text
+        assert (sentence in refused, "topsecret" in refused, "Basic" in refused) == (True, False, False)
+    assert client.post(f"{exports}/new?to=traces", traces).status_code == 302
+
+    html = text_of(client, exports)
+    assert [it for it in ("Incident raised", "a, b", "orders", "Zipkin", "12.5 %") if it not in html] == []
+    assert (secret in html, re.findall(r"\?to=(\w+)", html)) == (False, ["search", "kafka", "webhook"])
+    for export_id in set(re.findall("ex_[0-9a-f]{16}", html)):
+        assert "It keeps what it has" in text_of(client, f"{exports}/{export_id}/delete")
+    assert client.get(f"{exports}/new?to=mail").status_code == 404
+
+
+def test_release_1_5_is_offered_only_the_search_server(exports, cluster, view_engine, browser, bearer, alice):
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.5.0")
+    client, sentence = browser(alice), "Upgrade the cluster to 1.6.0"
+    html = text_of(client, exports)
+    assert (sentence in html, re.findall(r"\?to=(\w+)", html)) == (True, ["search"])
+    assert sentence in client.get(f"{exports}/new?to=kafka").text
+    body = {"kind": "events", "destination": {"url": view_engine.webhook_url}}
+    problem = bearer(alice, *SCOPES).post(f"/api/v1{exports}", body, format="json").json()
+    assert (problem["code"], sentence in problem["detail"]) == ("no_view", True)
 
 
 @pytest.mark.parametrize("release", ["1.3.0", "1.4.0"])

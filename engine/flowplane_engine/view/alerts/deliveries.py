@@ -130,7 +130,9 @@ class Deliveries:
         self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"
         message_id, body = self._database.execute(query, (delivery,)).fetchone()
-        headers = {"content-type": "application/json"} | sign(webhook.secret, message_id, read_wall_ms() // SECOND, body)
+        headers = {"content-type": "application/json"} | sign(
+            webhook.secret, message_id, read_wall_ms() // SECOND, body
+        )
         try:
             status, _ = await self._client.request("POST", parse_url(webhook.url), headers, body)
         except NoResponse as error:

@@ -7,8 +7,8 @@ is away. The triggers that write it are temporary. Stored ones would fill the fi
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
+from dataclasses import MISSING, dataclass, fields
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar
 
 from flowplane_engine.view.store.database import count_rebuilds, transaction
 
@@ -39,7 +39,7 @@ class Position:
     Attributes:
         change: the last entry of the journal that the destination has.
         source, row: the last row that it has of those that the view had before the journal began.
-        offset: how many records it has of the next row. This is not stored, so a restart repeats them.
+        begun, offset: the parts of the next row, and how many of them it has. A restart forgets both.
     """
 
     change: int
@@ -50,6 +50,7 @@ class Position:
     failing_since: int | None
     error: str | None
     error_at: int | None
+    begun: Sequence[Any] = ()
     offset: int = 0
 
     @property
@@ -58,7 +59,7 @@ class Position:
         return self.source < COPIED
 
 
-_COLUMNS: Final = [field.name for field in fields(Position) if field.name != "offset"]
+_COLUMNS: Final = [field.name for field in fields(Position) if field.default is MISSING]
 
 
 class Journal(ABC):

@@ -6,6 +6,7 @@ from collections import defaultdict
 
 from cloudevents.core.formats.json import JSONFormat
 from flowplane_engine.core import events as e
+from flowplane_engine.node.records import StoredBatch
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.protocol import ViewSettings
 from flowplane_engine.view.store.database import clear_tables
@@ -24,10 +25,13 @@ class EventsScenario(ViewScenario):
         settings = ViewSettings(str(folder), networks=("127.0.0.1/32",), cluster="orders")
         self.batches = []
         super().__init__(*(files or [ONE_TASK]), settings=settings)
-        store_batches = self.projection.store_batches
-        self.projection.store_batches = lambda batches, position: (
-            self.batches.extend(batches) or store_batches(batches, position)
-        )
+
+    def do(self, command, *arguments, **options):
+        before = len(self.log)
+        try:
+            return super().do(command, *arguments, **options)
+        finally:
+            self.batches.append(StoredBatch(self.now, self.log[before:]))
 
     def try_to_create(self, destination, scopes=None, **members):
         return self.request("exports", scopes, "POST", {"kind": "events", "destination": destination, **members})

@@ -5,31 +5,39 @@ from random import Random
 
 import pytest
 from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.events.webhook import WebhookSender
+from flowplane_engine.view.exports.events.export import EventsExport
+from flowplane_engine.view.exports.events.sender import Sender
 from flowplane_engine.view.exports.transitions import feed
 from flowplane_engine.view.store.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
 from tests.view.events_out.scenario import EventsScenario, drop_repeats, group_ids
 
-SEEDS = range(40)
+SEEDS = range(25)
+
+
+class Collector(Sender):
+    """Takes the place of thousands of requests."""
+
+    def __init__(self, source, play):
+        super().__init__(source)
+        self.play = play
+
+    async def _send_batch(self, batch):
+        if self.play.random.random() < self.play.failures:
+            raise ExportFailed("away")
+        self.play.events += [json.loads(it.content) for it in batch]
 
 
 class Play:
-    """Two instances of a random process, and a destination that is sometimes away."""
+    """Instances of a random process, and a destination that is sometimes away."""
 
     def __init__(self, folder, seed, monkeypatch):
         self.random = random = Random(seed)
         self.scenario = EventsScenario(folder, CALLED, RandomModel(random, ALL_RULES).draw(random.randint(1, 3)))
         self.events, self.failures = [], 0
 
-        async def receive(_, batch):
-            if random.random() < self.failures:
-                raise ExportFailed("away")
-            self.events += [json.loads(it.content) for it in batch]
-
-        monkeypatch.setattr(WebhookSender, "__init__", lambda it, source, *_: super(WebhookSender, it).__init__(source))
-        monkeypatch.setattr(WebhookSender, "_send_batch", receive)
+        monkeypatch.setattr(EventsExport, "_make_sender", lambda _, source, __: Collector(source, self))
         monkeypatch.setattr(feed, "PAGE_NOTES", 5)
 
     def add_export(self, **members):

@@ -66,7 +66,10 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         return feed, self._make_sender(self._name_source(view.settings), view.settings.networks)
 
     def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
-        #KAFKA
+        if self.destination.kafka:
+            from flowplane_engine.view.exports.events.topic import TopicSender  # noqa: PLC0415
+
+            return TopicSender(source, self.destination.kafka, self.destination.topic, networks)
         from flowplane_engine.view.exports.events.webhook import WebhookSender  # noqa: PLC0415
 
         return WebhookSender(source, self.destination, self.secret, networks)

@@ -11,7 +11,7 @@ from flowplane_engine.view.exports.events.encoding import encode, shorten
 from flowplane_engine.view.exports.transitions.transition import Transition
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from flowplane_engine.view.exports.events.encoding import Encoded
 
@@ -37,10 +37,15 @@ class Sender(Destination[Transition]):
     async def send(self, records: Sequence[Transition]) -> int:
         """Send the events, and return how many of them had to be shortened."""
         await self._send_batches()
-        self._batches.extend(_pack([encode(self._source, it) for it in records if it.id not in self._confirmed]))
+        events = [encode(self._source, it) for it in records if it.id not in self._confirmed]
+        self._batches.extend(batch for group in self._group(events) for batch in _pack(group))
         await self._send_batches()
         confirmed, self._confirmed = self._confirmed, {}
         return sum(confirmed[it.id] for it in records)
+
+    def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
+        """Return the events that may share a batch. Those of an instance stay together."""
+        return [events]
 
     @abstractmethod
     async def _send_batch(self, batch: list[Encoded]) -> None:

@@ -24,7 +24,8 @@ PAGE_NOTES: Final = 1000
 # A page is held in memory several times while it is sent.
 _PAGE_CHARACTERS: Final = 500_000
 # The `source` of a position, before it is COPIED.
-_NOT_BEGUN, _COPYING = 0, 1
+_NOT_BEGUN: Final = 0
+_COPYING: Final = 1
 
 _NEXT_NOTES: Final = f"SELECT number, {NOTE_COLUMNS} FROM transitions WHERE number > ? ORDER BY number LIMIT ?"
 _NEXT_INSTANCES: Final = """
@@ -44,8 +45,6 @@ class TransitionFeed(Feed[Transition]):
         self._wants = wants
         self._includes_variables = includes_variables
         self._since = since
-        # Of the instance in which the last confirmed page has ended, and of those after it.
-        self._histories: dict[int, list[Note]] = {}
 
     def read(self, position: Position) -> Page[Transition]:
         """Return the next page."""
@@ -79,21 +78,15 @@ class TransitionFeed(Feed[Transition]):
 
     def _copy(self, position: Position) -> Iterator[Note]:
         """Yield notes, each after moving the position behind it."""
+        yield from _finish_instance(position)
         instances = self._database.execute(_NEXT_INSTANCES, (position.row, PAGE_NOTES)).fetchall()
-        # An offset holds only for the list that it has counted in.
-        begun = min(self._histories, key=lambda key: (key <= position.row, key), default=0) if position.offset else 0
-        self._histories = {begun: self._histories[begun]} if begun else {}
         for key, restored_at, ended_at in instances:
-            if key != begun:
-                position.offset = 0
-                is_over = ended_at is not None and ended_at < self._since
-                self._histories[key] = [] if is_over else self._list_earlier(key, restored_at, position)
-            for note in self._histories[key][position.offset :]:
-                position.offset += 1
-                yield note
-            position.row, position.offset = key, 0
+            if ended_at is None or ended_at >= self._since:
+                position.begun = self._list_earlier(key, restored_at, position)
+                yield from _finish_instance(position)
+            position.row = key
         if len(instances) < PAGE_NOTES:
-            position.source, position.row, position.offset = COPIED, 0, 0
+            position.source, position.row = COPIED, 0
 
     def _list_earlier(self, instance: int, restored_at: int | None, position: Position) -> list[Note]:
         later = set(self._database.execute(_LATER, (instance, position.change)))
@@ -101,3 +94,11 @@ class TransitionFeed(Feed[Transition]):
         since = max(self._since, restored_at + 1) if self._since and restored_at else self._since
         history = list_history(self._database, instance, includes_variables=self._includes_variables)
         return [note for note in history if note.time >= since and (note.change, note.key, note.name) not in later]
+
+
+def _finish_instance(position: Position) -> Iterator[Note]:
+    for note in position.begun[position.offset :]:
+        position.offset += 1
+        yield note
+    if position.begun:
+        position.row, position.begun, position.offset = position.begun[0].instance, (), 0

@@ -1,0 +1,74 @@
+"""Events reach a real Kafka."""
+
+import json
+
+import pytest
+from cloudevents.core.bindings.kafka import KafkaMessage, from_kafka
+from cloudevents.core.formats.json import JSONFormat
+from flowplane_engine.view.exports.destination import ExportFailed
+from flowplane_engine.view.kafka.errors import KafkaFailed
+from flowplane_engine.view.kafka.producer import Producer
+from tests.servers.kafka import PASSWORD, USERNAME
+from tests.view.events_out.scenario import group_ids
+
+
+def create(scenario, kafka, topic, password=PASSWORD, **members):
+    connection = {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate}
+    connection |= {"username": USERNAME, "password": password}
+    return scenario.create({"kafka": connection, "topic": f" {topic} "}, **members)
+
+
+def read(kafka, topic):
+    return [json.loads(record.value) for record in kafka.read(topic)]
+
+
+def test_each_instance_is_in_one_partition_and_a_lost_acknowledgement_repeats_nothing(scenario, kafka, monkeypatch):
+    topic, produce, answers = kafka.create_topic(3), Producer._produce, [True, False]
+
+    async def lose_the_second_answer(*arguments):
+        code = await produce(*arguments)
+        if answers and not answers.pop(0):
+            raise KafkaFailed("The answer was lost.")
+        return code
+
+    monkeypatch.setattr(Producer, "_produce", lose_the_second_answer)
+    export = create(scenario, kafka, topic)
+    scenario.export(export)
+    for _ in range(9):
+        scenario.finish()
+    with pytest.raises(ExportFailed, match="was lost"):
+        scenario.export(export)
+    assert (scenario.describe(export)["sent_count"], scenario.describe(export)["pending_count"]) == (0, 72)
+    scenario.finish()
+    state = scenario.export(export)
+
+    records = kafka.read(topic)
+    events = [from_kafka(KafkaMessage(dict(it.headers), it.key, it.value), JSONFormat()) for it in records]
+    assert group_ids(it.get_attributes() for it in events) == scenario.list_logged()
+    assert [it.key.decode() for it in records] == [it.get_subject() for it in events]
+    assert (len({(it.key, it.partition) for it in records}), len({it.partition for it in records})) == (10, 3)
+    assert (state["sent_count"], "secret" in export, PASSWORD in json.dumps(state)) == (80, False, False)
+
+
+def test_an_event_that_is_too_large_is_shortened_and_keeps_its_place(scenario, kafka):
+    topic = kafka.create_topic(1, {"max.message.bytes": "2000"})
+    export = create(scenario, kafka, topic, includes_variables=True, includes_history=True)
+    scenario.finish(note="x" * 3000)
+    assert scenario.export(export)["rejected_count"] == 1
+    events = read(kafka, topic)
+    shortened = events.pop(1)["data"]
+    assert (shortened["name"], shortened["is_shortened"], group_ids(events)) == ("note", True, scenario.list_logged())
+
+
+def test_a_topic_that_takes_nothing_loses_nothing(scenario, kafka):
+    export = create(scenario, kafka, kafka.create_topic(1, {"max.message.bytes": "100"}))
+    scenario.export(export)
+    scenario.finish()
+    with pytest.raises(ExportFailed, match="Raise its limit"):
+        scenario.export(export)
+    assert scenario.describe(export)["pending_count"] == 8
+
+
+def test_a_wrong_password_shows_before_the_first_event(scenario, kafka):
+    with pytest.raises(ExportFailed, match="rejects the user name or the password"):
+        scenario.export(create(scenario, kafka, kafka.create_topic(), password="wrong"))
