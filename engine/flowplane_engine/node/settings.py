@@ -122,7 +122,13 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     )
     add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
     add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
-    add("view-disk", "MEGABYTES", "how large its history may grow (%(default)s)", type=_parse_megabytes, default="1024")
+    add(
+        "view-disk",
+        "MEGABYTES",
+        "how large history and events may grow (%(default)s)",
+        type=_parse_megabytes,
+        default="1024",
+    )
     add("alert-delay", "SECONDS", "a stall opens an alert after this (%(default)s)", type=_parse_delay, default="60")
     add("webhook-networks", "CIDR,...", "private networks for webhooks and exports (none)", type=_parse_networks)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"

@@ -21,6 +21,7 @@ import msgspec
 
 from flowplane_engine.children import exit_with_parent
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.event_admission import EventAdmission
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.layout import VIEW_NODE
 from flowplane_engine.node.sightings import WorkerSightings
@@ -44,7 +45,9 @@ _ANSWER_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
-_MAX_UNSENT_BYTES: Final = 4 * 1024 * 1024
+_MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
+# With one of these the view may have work, even if nothing is deployed.
+_FILES_WITH_WORK: Final = (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE, protocol.EVENTS_FILE)
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
@@ -62,12 +65,12 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        # Webhooks and exports may have work, even if nothing is deployed.
-        self._is_needed = any((settings.data / it).exists() for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE))
+        self._is_needed = any((settings.data / it).exists() for it in _FILES_WITH_WORK)
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
         self._questions = 0
+        self._events = EventAdmission(self._ask_child)
         if self._is_here:
             node.serve_view = self._serve_peer
             for replica in node.replicas.values():
@@ -93,6 +96,8 @@ class ViewHost:
         except _NO_ANSWER:
             where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
             advice = "Try again soon." if question.method == "GET" else "Check later whether it got this request."
+            if question.brings_events:
+                advice = "Send the events again. Those that it has already stored count once."
             detail = f"The view{where} does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
@@ -108,11 +113,21 @@ class ViewHost:
             if content := await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1):
                 return protocol.read_answer(content)
             raise Unavailable("The view has not answered its own node.")
-        if self._questions >= _MAX_QUESTIONS or (self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES):
+        if self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES:
+            raise Unavailable("The view takes nothing.")
+        if isinstance(request, Question) and request.brings_events:
+            return await self._events.ask(request)
+        if self._questions >= _MAX_QUESTIONS:
             raise Unavailable("The view is busy.")
+        self._questions += 1
+        try:
+            return await self._ask_child(request)
+        finally:
+            self._questions -= 1
+
+    async def _ask_child(self, request: Question | Sightings) -> Answer:
         if isinstance(request, Question):
             request.deadline = time.monotonic() + _ANSWER_SECONDS - 1
-        self._questions += 1
         try:
             async with asyncio.timeout(_ANSWER_SECONDS):
                 while self._channel is None:
@@ -124,8 +139,6 @@ class ViewHost:
         except ChannelClosed:
             self._has_news.set()
             raise
-        finally:
-            self._questions -= 1
 
     async def _serve_peer(self, content: bytes) -> bytes:
         request = protocol.read_request(content)

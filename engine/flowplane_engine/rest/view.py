@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _PREFIX: Final = "/view/v1/"
 _NO_STORE: Final = (("cache-control", "no-store"),)
+_RETRY_SOON: Final = (("retry-after", "1"),)
 
 
 class ViewRoutes:
@@ -61,10 +62,14 @@ class ViewRoutes:
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
+        question = Question(method, head.target.removeprefix(_PREFIX), body, scopes)
+        question.content_type, question.event_headers = head.content_type, head.event_headers
         try:
-            answer = await self._view.ask(Question(method, head.target.removeprefix(_PREFIX), body, scopes))
+            answer = await self._view.ask(question)
         except HttpError as error:
             return error.describe(head.target)
         if answer.detail:
-            return HttpError(HTTPStatus(answer.status), answer.detail, title=answer.title).describe(head.target)
+            status = HTTPStatus(answer.status)
+            headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
+            return HttpError(status, answer.detail, title=answer.title, headers=headers).describe(head.target)
         return HttpResponse(HTTPStatus(answer.status), answer.body, headers=_NO_STORE)

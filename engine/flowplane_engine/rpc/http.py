@@ -16,19 +16,28 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class HttpHead:
-    """The request line and the headers that matter. `target` is the path with its query."""
+    """The request line and the headers that matter. `target` is the path with its query.
+
+    Attributes:
+        event_headers: the attributes of a CloudEvent, without their prefix `ce-`.
+    """
 
     method: str
     target: str
     authorization: str = ""
     content_type: str = ""
     origin: str = ""
+    event_headers: tuple[tuple[str, str], ...] = ()
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
         """Return the head of a request whose header names are in lower case."""
         values = (fields.get(name, b"") for name in (b"authorization", b"content-type", b"origin"))
-        return cls(*(text.decode("latin-1") for text in (method, target, *values)))
+        return cls(*(text.decode("latin-1") for text in (method, target, *values)), event_headers=_find_event(fields))
+
+
+def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
+    return tuple((name[3:].decode(), value.decode("latin-1")) for name, value in fields.items() if name[:3] == b"ce-")
 
 
 class HttpResponse(NamedTuple):

@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.view.events.file import EventsDamaged, set_aside
 from flowplane_engine.view.process import ViewProcess
 from flowplane_engine.view.protocol import FOLDER, ViewSettings
 from flowplane_engine.view.store.database import is_damage, open_database
@@ -34,11 +35,15 @@ def main() -> None:
         # Not its parents: if the node's folder was deleted, it must stay so.
         folder.mkdir(mode=0o700, exist_ok=True)
         database = open_database(folder / "view.db", f"{settings.timeline} {settings.backup}")
-        asyncio.run(ViewProcess(database, settings).run(socket.socket(fileno=sys.stdin.fileno())))
+        # A copy, because the node kills a view whose socket has closed, and damage is dealt with after that.
+        connection = socket.socket(fileno=os.dup(sys.stdin.fileno()))
+        asyncio.run(ViewProcess(database, settings).run(connection))
     except Exception as error:  # noqa: BLE001 - a traceback may show workflow data
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))
-        if is_damage(error):
+        if isinstance(error, EventsDamaged):
+            logger.error("events_set_aside reason=file_damaged folder=%s", set_aside(Path(settings.data)).name)
+        elif is_damage(error):
             shutil.rmtree(folder, ignore_errors=True)
         sys.exit(1)
 

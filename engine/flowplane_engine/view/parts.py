@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.events.commits import GroupCommits
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
@@ -35,6 +36,7 @@ class View:
         self.settings = settings
         self.follower = Follower(database, progress)
         self.events = EventStore(self.follower, settings)
+        self.event_commits = GroupCommits(self.events)
         self.stalls = StallFinder(database)
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)

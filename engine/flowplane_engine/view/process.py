@@ -10,8 +10,9 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view import protocol
-from flowplane_engine.view.api.service import answer
+from flowplane_engine.view.api.service import answer, answer_events
 from flowplane_engine.view.channel import Channel
+from flowplane_engine.view.events.retention import delete_events, share_disk
 from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
@@ -72,6 +73,8 @@ class ViewProcess:
             case Sightings():
                 self._store_sightings(request, progress)
                 return protocol.encode(Answer(HTTPStatus.OK))
+            case Question() if request.brings_events:
+                return protocol.encode(await answer_events(view, request))
             case Question():
                 if follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
                     with suppress(TimeoutError):
@@ -98,8 +101,10 @@ class ViewProcess:
                 await _run_in_steps(retention.delete_old(self._database, now))
                 view.repairs.delete_old(now)
             # History goes long before the tables would have to.
-            room = used_bytes + follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
-            await _run_in_steps(retention.make_room(self._database, min(self._settings.max_bytes, room), now))
+            room = follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
+            for_view, for_events = share_disk(self._settings.max_bytes, room, used_bytes, view.events.used_bytes)
+            await _run_in_steps(retention.make_room(self._database, for_view, now))
+            await _run_in_steps(delete_events(view.events, for_events, now))
             rounds += 1
 
 

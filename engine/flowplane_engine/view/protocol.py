@@ -14,6 +14,7 @@ FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
 EXPORTS_FILE: Final = "exports.json"
 EVENTS_FILE: Final = "events/events.db"
+EVENTS_ROUTE: Final = "POST events"
 SIGHTING_SECONDS: Final = 5.0
 
 
@@ -22,7 +23,7 @@ class ViewSettings(msgspec.Struct, frozen=True):
 
     Attributes:
         data: the node's data folder.
-        max_bytes: history is deleted early to keep the file below this.
+        max_bytes: history is deleted early to keep the view's file and that of events below this together.
         alert_delay_seconds: how long a stall lasts before its alert opens.
         networks: those that webhooks and exports may reach besides public ones.
         timeline, backup: where the node's data comes from.
@@ -85,6 +86,7 @@ class Question(msgspec.Struct, tag=True):
     """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
 
     After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
+    `event_headers` is None if the request came through a release that drops them.
     """
 
     method: str
@@ -93,6 +95,13 @@ class Question(msgspec.Struct, tag=True):
     scopes: frozenset[str] | None
     deadline: float = 0
     progress: Progress | None = None
+    content_type: str = ""
+    event_headers: tuple[tuple[str, str], ...] | None = None
+
+    @property
+    def brings_events(self) -> bool:
+        """Whether it delivers outside events."""
+        return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
 
 
 class Command(msgspec.Struct):

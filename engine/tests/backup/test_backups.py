@@ -17,6 +17,8 @@ from tests.cluster.client import Client
 from tests.dmn.build import DISCOUNT
 from tests.formats.recorded import DECIDING, decide
 from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
 
 
 def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(node, prefix, tmp_path):
@@ -80,6 +82,16 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
     node.stop()
     node.options = ("--data-epoch", "0")
     assert node.fail_to_start()[0] == 12
+
+
+def test_a_restore_leaves_the_outside_events_as_they_are(node, prefix):
+    back_up(node)
+    assert prefix.fetch(node, 1) == "done"
+    restart(node, "--view", "yes")
+    with ViewClient(node.port) as client:
+        assert send(client, event(1)) == (1, 0)
+        restart(node, *prefix.restoring(1), "--view", "yes")
+        assert send(client, event(1)) == (0, 1)
 
 
 def test_usage_names_its_timeline_and_what_that_has_inherited(node, prefix):

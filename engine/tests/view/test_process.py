@@ -10,6 +10,7 @@ from tests.node.process import ONE_TASK, ROOT, NodeProcess
 from tests.node.small_disk import mounted
 from tests.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view, has_ended
+from tests.view.events.sending import event, post, send
 
 CANARY = "canary-7f3a"
 
@@ -114,6 +115,8 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         assert_refused(client.request("POST", "rebuild", token=reader), 403, "workflows:write")
         assert_refused(client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the view")
         assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
+        assert_refused(post(client, event(1)), 401, "needs an access token")
+        assert send(client, event(1), {"authorization": f"Bearer {issuer.token()}"}) == (1, 0)
         assert_refused(client.request("GET", "nodes"), 401, "needs an access token")
         nodes = client.request("GET", "nodes", token=issuer.token(aud=[f"{AUDIENCE}/view"]))
         assert nodes.json() == {"items": [{"id": 0, "leads": [1]}]}
@@ -140,9 +143,14 @@ def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
         nodes = client.request("GET", "nodes").json()["items"]
         assert sorted(node["id"] for node in nodes) == [0, 1, 2]
         assert sorted(partition for node in nodes for partition in node["leads"]) == [1, 2, 3]
+        headers = {f"ce-{name}": value for name, value in event(1).items()} | {"content-type": "text/plain"}
+        assert send(client, b"12", headers) == (1, 0)
+        assert send(client, [event(1, data="x" * 250_000)] * 16) == (0, 16)
 
         cluster.kill_machine(0)
         keys.add(cluster.create({"id": "later"}))
         assert_refused(client.request("GET", "overview"), 503, "node 0")
+        assert_refused(post(client, event(2)), 503, "Send the events again")
         cluster.start(0)
         wait_until(lambda: keys <= set(map(int, client.keys())))
+        assert [it["data"] for it in client.ask("events")["items"]] == ["12"]

@@ -26,6 +26,7 @@ _MAX_AHEAD_MS: Final = DAY
 _STRUCTURED: Final = "application/cloudevents"
 # The second is what curl sends unless it is told otherwise.
 _UNDECLARED: Final = ("", "application/x-www-form-urlencoded")
+_GZIP: Final = b"\x1f\x8b"
 _JSON_ERRORS: Final = (msgspec.DecodeError, UnicodeError, RecursionError)
 _CONTROL_CHARACTER: Final = re.compile("[\x00-\x1f\x7f-\x9f]")
 _LEAP_SECOND: Final = re.compile(r"(?<=:\d\d):60")
@@ -150,7 +151,7 @@ def _describe_data(data: bytes, content_type: str) -> dict[str, Any]:
 
 
 def _to_event(members: dict[str, Any], content: bytes | None, now: int) -> Event:
-    if members.get("specversion") not in ("1.0", 1.0):
+    if str(members.get("specversion")) != "1.0":
         raise _Fault('needs the specversion "1.0".')
     return Event(
         _require(members, "source"),
@@ -205,6 +206,8 @@ def _check_size(content: bytes) -> None:
 
 
 def _read_json(content: bytes) -> Any:
+    if content.startswith(_GZIP):
+        raise _Fault("is compressed. Send it without a content encoding.")
     try:
         value = _decode(content)
     except _JSON_ERRORS as error:
@@ -225,8 +228,6 @@ def _is_too_deep(value: Any) -> bool:
 def _describe_json_error(error: Exception) -> _Fault:
     if isinstance(error, RecursionError):
         return _Fault(f"is nested more than {_MAX_DEPTH} levels deep.")
-    if isinstance(error, UnicodeError):
-        return _Fault("is not in UTF-8.")
     if "trailing characters" in str(error):
         return _Fault("is followed by more text. Send several events as one JSON array.")
     return _Fault(f"is not valid JSON: {str(error).removeprefix('JSON is malformed: ')}.")

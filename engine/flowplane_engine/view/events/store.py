@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view.events.file import LaterFormat, open_events
 from flowplane_engine.view.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.protocol import EVENTS_FILE
+from flowplane_engine.view.store.database import measure_bytes
 
 if TYPE_CHECKING:
     import sqlite3
@@ -53,6 +54,16 @@ class EventStore:
     def exists(self) -> bool:
         """Whether there is a file that this release reads. Asking creates none."""
         return self._database is not None
+
+    @property
+    def is_unused(self) -> bool:
+        """Whether there is no file at all."""
+        return not self.exists and not self._is_of_later_release
+
+    @property
+    def used_bytes(self) -> int:
+        """What the file holds."""
+        return 0 if self._database is None else measure_bytes(self._database)[0]
 
     @property
     def database(self) -> sqlite3.Connection:

@@ -1,0 +1,71 @@
+"""Deletes the events that arrived first: by their age, and sooner if their file grows too large."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.store.database import measure_bytes, transaction
+from flowplane_engine.view.times import DAY
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+    from flowplane_engine.view.events.store import EventStore
+
+EVENTS_MS: Final = 30 * DAY
+# A full disk leaves the file this much. Deleting the last events would hardly help the engine.
+_MIN_BYTES: Final = 16 * 1024 * 1024
+# More than a commit adds, so that deleting catches up with a flood.
+_AT_ONCE: Final = 2000
+_MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
+_OLDEST: Final = f"SELECT number, received_at, length(content) FROM events ORDER BY number LIMIT {_AT_ONCE}"
+_UNCOUNT_TYPES: Final = """
+UPDATE event_types SET count = count - deleted
+FROM (SELECT source, type, count(*) AS deleted FROM events NOT INDEXED WHERE number <= ? GROUP BY 1, 2) AS old
+WHERE (event_types.source, event_types.type) = (old.source, old.type)"""
+
+
+def share_disk(max_bytes: int, room_bytes: int, view_bytes: int, events_bytes: int) -> tuple[int, int]:
+    """Return the limits of the view's file and of the events'. Each gets half, and what the other does not use.
+
+    Args:
+        max_bytes: what both may take together.
+        room_bytes: by how much they can grow before the engine needs the space. Below 0, they must shrink.
+        view_bytes: what the view's file holds now.
+        events_bytes: what the file of events holds now.
+    """
+    budget = max(min(max_bytes, view_bytes + events_bytes + room_bytes), 0)
+    for_events = max(budget - min(view_bytes, budget // 2), min(_MIN_BYTES, max_bytes // 2))
+    return budget - min(events_bytes, budget // 2), for_events
+
+
+def delete_events(store: EventStore, max_bytes: int, now: int) -> Iterator[None]:
+    """Delete events until none is too old and the file is this small. Yields between transactions."""
+    if not store.exists:
+        return
+    database = store.database
+    while number := _find_last_to_delete(database, measure_bytes(database)[0] - max_bytes, now - EVENTS_MS):
+        with transaction(database):
+            for delete_dependents in store.before_deletion:
+                delete_dependents(number)
+            database.execute(_UNCOUNT_TYPES, (number,))
+            database.execute("DELETE FROM event_types WHERE count <= 0")
+            database.execute("DELETE FROM events WHERE number <= ?", (number,))
+        yield
+    while measure_bytes(database)[1] > _MAX_UNUSED_BYTES:
+        # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
+        database.executescript("PRAGMA incremental_vacuum(1000); PRAGMA wal_checkpoint(TRUNCATE);")
+        yield
+
+
+def _find_last_to_delete(database: sqlite3.Connection, excess_bytes: int, before: int) -> int:
+    last = 0
+    with closing(database.execute(_OLDEST)) as rows:
+        for number, received_at, size in rows:
+            if excess_bytes <= 0 and received_at >= before:
+                break
+            # Deleting it frees up to this much, with its columns, its index entries and the monitors' rows.
+            last, excess_bytes = number, excess_bytes - 3 * size
+    return last

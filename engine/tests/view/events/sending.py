@@ -1,0 +1,43 @@
+"""Makes outside events, and delivers them to a running node or to a view without one."""
+
+import asyncio
+import json
+
+from flowplane_engine.view.api.service import answer_events
+from flowplane_engine.view.protocol import Question
+from tests.cluster.client import wait_until
+
+
+def event(event_id, kind="order.placed", source="shop", **members):
+    return {"specversion": "1.0", "id": str(event_id), "source": source, "type": kind, **members}
+
+
+def address_of(client):
+    return client.http.base_url.copy_with(path="/view/v1/events")
+
+
+def post(client, body, headers=None):
+    """Send bytes, or anything else as JSON."""
+    content = body if isinstance(body, bytes) else json.dumps(body).encode()
+    return client.http.post(address_of(client), content=content, headers=headers)
+
+
+def send(client, body, headers=None):
+    """Repeat a request while the view starts, and return how many events were accepted and repeated."""
+    (response,) = wait_until(lambda: [it for it in [post(client, body, headers)] if it.status_code != 503])
+    assert response.status_code == 200, response.text
+    return counts_of(response.json())
+
+
+def counts_of(result):
+    return result["accepted_count"], result["repeated_count"]
+
+
+def to_question(body, scopes=None, headers=()):
+    return Question("POST", "events", json.dumps(body).encode(), scopes, event_headers=headers)
+
+
+def deliver(scenario, body, **options):
+    """Return the answer of a scenario's view."""
+    scenario.view.follower.progress.now = scenario.now
+    return asyncio.run(answer_events(scenario.view, to_question(body, **options)))

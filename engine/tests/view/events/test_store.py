@@ -1,0 +1,172 @@
+"""Storing, listing and deleting outside events, in a view without a node."""
+
+import asyncio
+import json
+import sqlite3
+from contextlib import closing
+
+import pytest
+from flowplane_engine.view.api import service
+from flowplane_engine.view.events.file import EventsDamaged
+from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.protocol import EVENTS_FILE, ViewSettings
+from tests.view.events.sending import counts_of, deliver, event, to_question
+from tests.view.scenario import ViewScenario
+
+MEGABYTE = 2**20
+DAY_SECONDS = 86_400
+
+
+def start_view(folder):
+    return ViewScenario(settings=ViewSettings(str(folder)))
+
+
+@pytest.fixture
+def scenario(tmp_path):
+    return start_view(tmp_path)
+
+
+def add(scenario, body):
+    response = deliver(scenario, body)
+    assert response.status == 200, response.detail
+    return counts_of(json.loads(response.body))
+
+
+def ids(scenario, **parameters):
+    return [item["id"] for item in scenario.ask("events", **parameters)["items"]]
+
+
+def types(scenario):
+    return [(it["source"], it["type"], it["count"]) for it in scenario.ask("event-types")["items"]]
+
+
+def test_a_cluster_without_events_has_no_file(scenario, tmp_path):
+    assert (ids(scenario), types(scenario), add(scenario, [])) == ([], [], (0, 0))
+    assert deliver(scenario, [event(1), {}]).detail.endswith("Nothing was stored.")
+    assert list(delete_events(scenario.view.events, 0, scenario.now)) == []
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_an_event_counts_once_by_source_and_id(scenario):
+    assert add(scenario, [event(1), event(1, "order.paid"), event(1, source="bank")]) == (2, 1)
+    assert add(scenario, [event(2), event(1)]) == (1, 1)
+    assert types(scenario) == [("shop", "order.placed", 2), ("bank", "order.placed", 1)]
+
+
+def test_simultaneous_requests_share_commits_and_get_their_own_counts(scenario):
+    statements = []
+    scenario.view.events.database.set_trace_callback(statements.append)
+    batches = [[event(1), event(2)], [event(2)], [{}], [event(it) for it in range(1000)], [event("last")]]
+
+    async def send_all():
+        return await asyncio.gather(*(service.answer_events(scenario.view, to_question(it)) for it in batches))
+
+    answers = [counts_of(json.loads(it.body)) if it.body else it.status for it in asyncio.run(send_all())]
+    assert answers == [(2, 0), (0, 1), 400, (998, 2), (1, 0)]
+    assert statements.count("COMMIT") == 2
+    assert scenario.view.events.database.execute("PRAGMA synchronous").fetchone() == (2,)
+
+
+def test_events_are_listed_by_filters_and_with_data_only_for_those_who_may_see_it(scenario):
+    paid = event(2, "order.paid", "bank", subject="o-1", time="2020-01-01T01:00:00+01:00", data={"sum": 5})
+    add(scenario, [event(1, subject="o-1"), paid, event(3, data_base64="/wA=")])
+    assert (ids(scenario), ids(scenario, order="asc", limit=1)) == (["3", "2", "1"], ["1"])
+    assert (ids(scenario, subject="o-1"), ids(scenario, type="order.paid")) == (["2", "1"], ["2"])
+    assert (ids(scenario, source="shop"), ids(scenario, source="shop", id="1")) == (["3", "1"], ["1"])
+    binary, item, _ = scenario.ask("events")["items"]
+    assert (item["time"], item["data"], binary["data_base64"]) == ("2020-01-01T00:00:00Z", {"sum": 5}, "/wA=")
+    assert binary["time"] == binary["received_at"] == scenario.ask("event-types")["items"][0]["last_at"]
+
+    reader = frozenset({"workflows:read"})
+    hidden = json.loads(scenario.request("events", reader).body)["items"]
+    assert {name for it in hidden for name in it} == {*item} - {"data"}
+    assert deliver(scenario, event(4), scopes=reader).status == 403
+    assert scenario.request("events", method="DELETE").detail == "This path takes GET, POST."
+
+
+def test_a_page_of_large_events_ends_early(scenario):
+    add(scenario, [event(number, data="x" * 250_000) for number in range(12)])
+    first = scenario.ask("events")
+    assert [it["id"] for it in first["items"]] == [str(number) for number in range(11, 2, -1)]
+    assert ids(scenario, cursor=first["next_cursor"]) == ["2", "1", "0"]
+
+
+def test_the_time_limit_of_questions_covers_the_events(scenario, monkeypatch):
+    add(scenario, [event(number) for number in range(100)])
+    monkeypatch.setattr(service, "_MAX_SECONDS", -1)
+    monkeypatch.setattr(service, "_STEPS_BETWEEN_CHECKS", 100)
+    assert scenario.request("events", subject="none").title == "TOO_BROAD"
+    assert add(scenario, [event(number) for number in range(200)]) == (100, 100)
+
+
+def test_a_node_that_drops_headers_does_not_make_an_event_invalid(scenario):
+    assert deliver(scenario, {"order": 1}, headers=None).status == 503
+    assert deliver(scenario, event(1), headers=None).status == 200
+
+
+def test_a_file_that_cannot_grow_refuses_the_whole_batch(scenario):
+    add(scenario, event("first"))
+    scenario.view.events.database.execute("PRAGMA max_page_count = 1")
+    assert deliver(scenario, [event(1), event(2, data="x" * 200_000)]).status == 507
+    assert ids(scenario) == ["first"]
+
+
+def test_events_are_deleted_30_days_after_their_arrival(scenario):
+    store, deleted = scenario.view.events, []
+    store.before_deletion.append(lambda number: deleted.append((number, store.database.in_transaction)))
+    add(scenario, [event(1), event(2, "order.paid")])
+    scenario.wait(29 * DAY_SECONDS)
+    add(scenario, event(3, time="2001-01-01T00:00:00Z"))
+    for kept in (["3", "2", "1"], ["3"]):
+        list(delete_events(store, 2**40, scenario.now))
+        assert ids(scenario) == kept
+        scenario.wait(2 * DAY_SECONDS)
+    assert (deleted, types(scenario)) == ([(2, True)], [("shop", "order.placed", 1)])
+
+
+def test_a_full_file_loses_its_oldest_events_and_gives_the_space_back(scenario, tmp_path):
+    store = scenario.view.events
+    add(scenario, [event(number, data="x" * 20_000) for number in range(600)])
+    list(delete_events(store, 2 * MEGABYTE, scenario.now))
+    kept = ids(scenario, limit=1000)
+    assert (kept[0], 80 < len(kept) < 105) == ("599", True)
+    assert sum(file.stat().st_size for file in (tmp_path / "events").iterdir()) < 7 * MEGABYTE
+    list(delete_events(store, 0, scenario.now))
+    add(scenario, event(0))
+    assert store.last_number == 601
+
+
+@pytest.mark.parametrize(
+    ("room", "view", "events", "limits"),
+    [
+        (5000, 900, 0, (1000, 500)),
+        (5000, 100, 950, (500, 900)),
+        (5000, 700, 700, (500, 500)),
+        (-200, 300, 300, (200, 200)),
+        (-900, 300, 300, (0, 16)),
+    ],
+)
+def test_the_view_and_the_events_share_their_disk(room, view, events, limits):
+    assert share_disk(*(it * MEGABYTE for it in (1000, room, view, events))) == tuple(it * MEGABYTE for it in limits)
+
+
+def test_the_file_of_a_later_release_is_left_alone(scenario, tmp_path):
+    add(scenario, event(1))
+    scenario.view.events.database.close()
+    with closing(sqlite3.connect(tmp_path / EVENTS_FILE)) as database:
+        database.execute("PRAGMA user_version = 2")
+    before, earlier = (tmp_path / EVENTS_FILE).read_bytes(), start_view(tmp_path)
+    for response in (deliver(earlier, event(2)), earlier.request("events")):
+        assert (response.status, "A later release" in response.detail) == (409, True)
+    assert earlier.request("overview").status == 200
+    assert (tmp_path / EVENTS_FILE).read_bytes() == before
+
+
+def test_damage_in_the_middle_of_a_search_names_the_file_of_events(scenario, tmp_path):
+    add(scenario, [event(number, data="x" * 500) for number in range(1000)])
+    scenario.view.events.database.close()
+    with (tmp_path / EVENTS_FILE).open("r+b") as file:
+        file.seek(100 * 4096)
+        file.write(b"damage" * 5000)
+    with pytest.raises(EventsDamaged):
+        start_view(tmp_path).request("events", limit=1000)
