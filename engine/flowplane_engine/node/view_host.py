@@ -62,8 +62,9 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        # Webhooks and exports may have work, even if nothing is deployed.
-        self._is_needed = any((settings.data / it).exists() for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE))
+        # Webhooks, exports and monitors may have work, even if nothing is deployed.
+        files = protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE, protocol.MONITORS_FILE
+        self._is_needed = any((settings.data / it).exists() for it in files)
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0

@@ -8,6 +8,7 @@ from flowplane_engine.view.alerts.alerts import Alerts
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
+from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.own_lag import find_own_lag
@@ -38,9 +39,10 @@ class View:
         self.stalls = StallFinder(database)
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
-        self.alerts = Alerts(database, self.follower, settings, self.find_stalls)
+        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
+        self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
-        in_workflows = [] if now is None else self.stalls.find(now)
+        in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         return [*find_own_lag(self.follower), *in_workflows, *self.exports.find_lags()]

@@ -14,6 +14,7 @@ FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
 EXPORTS_FILE: Final = "exports.json"
 EVENTS_FILE: Final = "events/events.db"
+MONITORS_FILE: Final = "monitors.json"
 SIGHTING_SECONDS: Final = 5.0
 
 

@@ -38,10 +38,12 @@ class Alerts:
         follower: Follower,
         settings: ViewSettings,
         find_stalls: Callable[[int | None], list[Stall]],
+        list_unjudged: Callable[[], list[str]],
     ) -> None:
+        """`list_unjudged` returns the monitors that cannot tell now which cases are stuck."""
         self._file = Path(settings.data) / WEBHOOKS_FILE
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
-        self.judge = Judge(database, settings.alert_delay_seconds)
+        self.judge = Judge(database, settings.alert_delay_seconds, list_unjudged)
         self.deliveries = Deliveries(database, settings.networks)
         self.webhooks = {webhook.id: webhook for webhook in read_entries(self._file, Webhook)}
         self._database = database

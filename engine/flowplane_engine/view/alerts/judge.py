@@ -14,7 +14,7 @@ from flowplane_engine.view.times import DAY, to_datetime
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -43,11 +43,14 @@ DELETE FROM alerts WHERE closed_at < ?
 class Judge:
     """Keeps the alerts. How long a stall has been there or away counts only while this process is watching."""
 
-    def __init__(self, database: sqlite3.Connection, delay_seconds: float) -> None:
+    def __init__(
+        self, database: sqlite3.Connection, delay_seconds: float, list_unjudged: Callable[[], list[str]] = list
+    ) -> None:
         """An alert opens after the delay, and closes after twice as long. Workers get that long to reconnect."""
         database.executescript(_TABLES)
         self._database = database
         self._delay = delay_seconds
+        self._list_unjudged = list_unjudged
         self._watched_since: float | None = None
         self._found_since: dict[str, float] = {}
         self._gone_since: dict[str, float] = {}
@@ -125,13 +128,15 @@ class Judge:
         self._database.execute("UPDATE alerts SET stall = ?, seen_at = ?, build = ?, token = ? WHERE id = ?", values)
 
     def _is_forgotten(self, alert: int, now: int) -> bool:
-        """Return whether a stall may be missing only because a rebuild has lost the past by which it was judged."""
+        """Return whether a stall may be missing only because its monitor lags, or a rebuild has lost its past."""
         database = self._database
         query = "SELECT stall, seen_at, build, token FROM alerts WHERE id = ?"
         content, seen_at, build, token = database.execute(query, (alert,)).fetchone()
+        stall = msgspec.json.decode(content)
+        if stall["reason"] == Reason.WAITING_CASE:
+            return stall["subject"] in self._list_unjudged()
         if build == count_rebuilds(database):
             return False
-        stall = msgspec.json.decode(content)
         if stall["reason"] == Reason.UNMATCHED_MESSAGE:
             query = "SELECT 1 FROM messages WHERE name = ? AND state = 'received' AND published_at > ?"
             return now - seen_at < _MESSAGES_MS and not database.execute(query, (stall["subject"], seen_at)).fetchone()

@@ -12,8 +12,8 @@ import msgspec
 from flowplane_engine.view.stalls.stall import Reason
 
 MAX_WEBHOOKS: Final = 10
-# Release 1.4.0 would take these in `reasons` for damage, and lose all webhooks after a downgrade.
-LATER_REASONS: Final = (Reason.LAGGING_EXPORT,)
+# Earlier releases would take these in `reasons` for damage, and lose all webhooks after a downgrade.
+LATER_REASONS: Final = (Reason.WAITING_CASE, Reason.LAGGING_EXPORT)
 _SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - not a secret
 _SECRET_BYTES: Final = 32
 

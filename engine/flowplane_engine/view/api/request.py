@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 Json: TypeAlias = dict[str, Any]
-_Input = TypeVar("_Input", bound="Input")
+_Input = TypeVar("_Input", bound=msgspec.Struct)
 
 
 class Scope(StrEnum):

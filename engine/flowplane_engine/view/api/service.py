@@ -13,7 +13,19 @@ from urllib.parse import parse_qs, unquote
 import msgspec
 
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.view.api import alerts, diagram, exports, instance, instances, overview, processes, repairs, waits
+from flowplane_engine.view.api import (
+    alerts,
+    cases,
+    diagram,
+    exports,
+    instance,
+    instances,
+    monitors,
+    overview,
+    processes,
+    repairs,
+    waits,
+)
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
 from flowplane_engine.view.protocol import Answer
 from flowplane_engine.view.store.database import is_damage
@@ -38,6 +50,8 @@ ROUTES: Final[Routes] = {
     **repairs.ROUTES,
     **alerts.ROUTES,
     **exports.ROUTES,
+    **monitors.ROUTES,
+    **cases.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0

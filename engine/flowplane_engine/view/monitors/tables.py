@@ -7,11 +7,13 @@ rows can be deleted bit by bit.
 from __future__ import annotations
 
 import math
+from itertools import product
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     import sqlite3
 
+STEP_ORDER: Final = "time, rank, origin"
 _BUCKETS_PER_DOUBLING: Final = 4
 _TABLES: Final = """
 -- `selection` says whose steps these are, and is null once they are to be deleted. The monitor has read the events up
@@ -55,7 +57,11 @@ CREATE TABLE IF NOT EXISTS monitor_returns (monitor INT, system INT, via INT, co
 -- Within one transaction: the cases that change from a time on, and the edges that they lose (-1) and gain (1).
 CREATE TEMP TABLE IF NOT EXISTS touched_cases (number INTEGER PRIMARY KEY, since INT, changed_at INT);
 CREATE TEMP TABLE IF NOT EXISTS touched_edges (sign INT, source INT, target INT, time INT, wait_ms INT, bucket INT);
+-- The result of the last search for stalls.
+CREATE TEMP TABLE IF NOT EXISTS stuck_cases (monitor INT, number INT, activity INT, since INT,
+    PRIMARY KEY (monitor, number)) WITHOUT ROWID;
 """
+# A row whose count falls to 0 is deleted.
 _KEYS_OF_COUNTS: Final = {
     "monitor_edges": ("monitor", "source", "target", "bucket"),
     "monitor_pace": ("source", "hour", "bucket"),
@@ -68,14 +74,19 @@ _KEYS_OF_COUNTS: Final = {
 def create_tables(database: sqlite3.Connection) -> None:
     """Create what is missing, and the functions that the queries use. Not every SQLite has logarithms."""
     database.executescript(_TABLES)
-    for table, key in _KEYS_OF_COUNTS.items():
+    for (table, key), change in product(_KEYS_OF_COUNTS.items(), ("INSERT", "UPDATE")):
         is_same = " AND ".join(f"{column} = new.{column}" for column in key)
         database.execute(
-            f"CREATE TEMP TRIGGER IF NOT EXISTS empty_{table} AFTER UPDATE ON {table} WHEN new.count = 0 "
+            f"CREATE TEMP TRIGGER IF NOT EXISTS {table}_{change} AFTER {change} ON {table} WHEN new.count = 0 "
             f"BEGIN DELETE FROM {table} WHERE {is_same}; END"
         )
     database.create_function("wait_bucket", 1, _find_bucket, deterministic=True)
     database.create_function("log_of_wait", 1, lambda wait_ms: math.log(max(wait_ms, 1)), deterministic=True)
+
+
+def split_numbers(text: str) -> list[int]:
+    """Return the numbers in a case's or a variant's `activities` or `systems`."""
+    return list(map(int, text.split(",")))
 
 
 def _find_bucket(wait_ms: int) -> int:

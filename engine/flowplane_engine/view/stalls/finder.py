@@ -34,13 +34,12 @@ class StallFinder:
         self._paces = Paces(database)
         self._stalls: list[Stall] = []
         self._found_at = self._changes = -1
-        self._cost_ms = 0.0
+        self._rest_ms = 0.0
 
     def find(self, now: int) -> list[Stall]:
         """Return the stalls, the most urgent first."""
         database = self._database
-        is_unchanged, is_costly = self._changes == database.total_changes, self._cost_ms > _COSTLY_MS
-        lifetime = self._cost_ms * _REST if is_costly else _FRESH_MS if is_unchanged else 0
+        lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
         if not 0 <= now - self._found_at < lifetime:
             started_at = time.process_time()
             explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._paces)]
@@ -53,7 +52,7 @@ class StallFinder:
             ]
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
             self._stalls, self._found_at, self._changes = stalls[:MAX_STALLS], now, database.total_changes
-            self._cost_ms = (time.process_time() - started_at) * 1000
+            self._rest_ms = measure_rest(started_at)
         return self._stalls
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
@@ -67,7 +66,18 @@ class StallFinder:
         queries = [tokens.select("instance") for tokens in held] or ["SELECT NULL AS instance WHERE 0"]
         return " UNION ALL ".join(queries), [value for tokens in held for value in tokens.values]
 
+    def list_instances(self, now: int) -> list[int]:
+        """Return the instances that are stuck."""
+        query, values = self.select_instances(now)
+        return [key for (key,) in self._database.execute(f"SELECT DISTINCT instance FROM ({query})", values)]
+
     def count_instances(self, now: int) -> int:
         """Return how many instances are stuck."""
         query, values = self.select_instances(now)
         return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])
+
+
+def measure_rest(started_at: float) -> float:
+    """Return for how many ms to use the result of a search that began at this CPU time. A cheap one needs no rest."""
+    cost_ms = (time.process_time() - started_at) * 1000
+    return cost_ms * _REST if cost_ms > _COSTLY_MS else 0.0

@@ -12,11 +12,12 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.stalls.calendar import Calendar
-from flowplane_engine.view.times import MINUTE
+from flowplane_engine.view.stalls.stall import count_of
+from flowplane_engine.view.times import MINUTE, describe_duration
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from flowplane_engine.view.stalls.stall import Place
 
@@ -59,6 +60,16 @@ class Pace:
             return now - int(max(limit, MIN_WAIT_MS))
         return self.calendar.go_back(now, max(limit, min(_MIN_WORKING_MS, self.calendar.working_day)))
 
+    def explain(self, count: int, noun: str, waited_ms: int) -> tuple[str, str]:
+        """Return the summary and the explanation of a stall in which this many wait beyond the limit."""
+        waited, typical = describe_duration(waited_ms), describe_duration(self.typical)
+        explanation = (
+            f"The oldest of {count_of(count, noun)} has waited {waited}. The last {self.count:,} typically took "
+            f"{typical}, and none more than {describe_duration(self.longest)}."
+        )
+        explanation += " Nights and days off do not count towards the limit." if self.calendar else ""
+        return f"Waiting {waited}, usually {typical}", explanation
+
 
 class Paces:
     """Keeps each element's pace for a minute, because reading weeks of it takes a while."""
@@ -78,23 +89,30 @@ class Paces:
 
     def _read(self, place: Place, now: int) -> Pace | None:
         query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
-        slots = self._database.execute(query).fetchall()
-        count = sum(slot[0] for slot in slots)
-        if count < _MIN_WAITS:
-            return None
-        waits = sorted(((ended_at - longest, ended_at) for *_, longest, ended_at in slots), key=lambda wait: wait[1])
-        typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
-        calendar = Calendar.learn((until for _, until in waits), now)
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
-        # A machine that only gets work by day would also do it at night.
-        if calendar is not None and role != "user_task" and not has_paused(calendar, waits):
-            calendar = None
-        standstills = [waits[0], *((max(earlier[1], later[0]), later[1]) for earlier, later in pairwise(waits))]
-        limit, standstill_limit = (
-            find_limit(calendar.measure(since, until) if calendar else until - since for since, until in periods)
-            for periods in (waits, standstills)
-        )
-        return Pace(count, typical, longest, waits[-1][1], limit, standstill_limit, calendar)
+        return learn_pace(self._database.execute(query).fetchall(), now, is_done_by_people=role == "user_task")
+
+
+def learn_pace(slots: Sequence[tuple[int, float, int, int]], now: int, *, is_done_by_people: bool) -> Pace | None:
+    """Return the pace of some waits, or None if they are too few.
+
+    Each slot has the waits of one minute or hour: their count, their logarithms' sum, the longest, and its end.
+    """
+    count = sum(slot[0] for slot in slots)
+    if count < _MIN_WAITS:
+        return None
+    waits = sorted(((ended_at - longest, ended_at) for *_, longest, ended_at in slots), key=lambda wait: wait[1])
+    typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
+    calendar = Calendar.learn((until for _, until in waits), now)
+    # A machine that only gets work by day would also do it at night.
+    if calendar is not None and not is_done_by_people and not has_paused(calendar, waits):
+        calendar = None
+    standstills = [waits[0], *((max(earlier[1], later[0]), later[1]) for earlier, later in pairwise(waits))]
+    limit, standstill_limit = (
+        find_limit(calendar.measure(since, until) if calendar else until - since for since, until in periods)
+        for periods in (waits, standstills)
+    )
+    return Pace(count, typical, longest, waits[-1][1], limit, standstill_limit, calendar)
 
 
 def has_paused(calendar: Calendar, periods: list[tuple[int, int]]) -> bool:

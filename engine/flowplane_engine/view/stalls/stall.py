@@ -24,6 +24,7 @@ class Reason(StrEnum):
     NO_WORKER = "no_worker"
     UNMATCHED_MESSAGE = "unmatched_message"
     LONG_WAIT = "long_wait"
+    WAITING_CASE = "waiting_case"
     LAGGING_EXPORT = "lagging_export"
 
 
@@ -76,8 +77,8 @@ class Stall:
     """What is stuck, why, and what to do.
 
     Attributes:
-        subject: the job type, the message's name, the kind of incident, or the export's id.
-        count: the tokens that it holds, or the messages.
+        subject: the job type, the message's name, the kind of incident, or the id of the export or monitor.
+        count: the tokens that it holds, or the messages or cases.
     """
 
     reason: Reason

@@ -56,13 +56,7 @@ def _stands_still(database: sqlite3.Connection, now: int, place: Place, pace: Pa
 
 
 def _explain(pace: Pace, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
-    waited, typical = describe_duration(waited_ms), describe_duration(pace.typical)
     if standstill_ms and waited_ms <= pace.limit:
-        summary = f"No job completed for {describe_duration(standstill_ms)}"
+        summary, waited = f"No job completed for {describe_duration(standstill_ms)}", describe_duration(waited_ms)
         return summary, f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
-    explanation = (
-        f"The oldest of {count_of(count, 'token')} has waited {waited}. The last {pace.count:,} typically took "
-        f"{typical}, and none more than {describe_duration(pace.longest)}."
-    )
-    explanation += " Nights and days off do not count towards the limit." if pace.calendar else ""
-    return f"Waiting {waited}, usually {typical}", explanation
+    return pace.explain(count, "token", waited_ms)
