@@ -15,11 +15,13 @@ import msgspec
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.api import (
     alerts,
+    cases,
     diagram,
     events,
     exports,
     instance,
     instances,
+    monitors,
     overview,
     processes,
     repairs,
@@ -51,6 +53,8 @@ ROUTES: Final[Routes] = {
     **repairs.ROUTES,
     **alerts.ROUTES,
     **exports.ROUTES,
+    **monitors.ROUTES,
+    **cases.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
