@@ -47,7 +47,13 @@ _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 # With one of these the view may have work, even if nothing is deployed.
-_FILES_WITH_WORK: Final = (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILES, protocol.EVENTS_FILE, protocol.MONITORS_FILE)
+_FILES_WITH_WORK: Final = (
+    protocol.WEBHOOKS_FILE,
+    protocol.EXPORTS_FILES,
+    protocol.EVENTS_FILE,
+    protocol.MONITORS_FILE,
+    protocol.SOURCES_FILE,
+)
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 

@@ -11,6 +11,7 @@ from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
 from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.repairs.runner import RepairRunner
+from flowplane_engine.view.sources.sources import Sources, Surroundings
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.own_lag import find_own_lag
 
@@ -32,7 +33,7 @@ class View:
         settings: ViewSettings,
         send_command: Callable[[Command], Awaitable[Answer]],
     ) -> None:
-        """`send_command` runs the commands of repairs."""
+        """`send_command` runs the commands of repairs and sources."""
         self.database = database
         self.settings = settings
         self.follower = Follower(database, progress)
@@ -41,10 +42,11 @@ class View:
         self.stalls = StallFinder(database)
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
+        self.sources = Sources(Surroundings(self.events, self.follower, settings, send_command))
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
         self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
-        return [*find_own_lag(self.follower), *in_workflows, *self.exports.find_lags()]
+        return [*find_own_lag(self.follower), *in_workflows, *self.exports.find_lags(), *self.sources.find_lags()]

@@ -50,7 +50,7 @@ class ViewProcess:
 
     async def _work(self) -> None:
         view = await self._started
-        parts = view.follower, view.repairs, view.alerts, view.exports, view.monitors
+        parts = view.follower, view.repairs, view.alerts, view.exports, view.monitors, view.sources
         await asyncio.gather(*(part.run() for part in parts), self._keep_up(view))
 
     def _follow(self, progress: Progress) -> View:

@@ -14,6 +14,7 @@ FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
 EXPORTS_FILES: Final = "exports*.json"
 EVENTS_FILE: Final = "events/events.db"
+SOURCES_FILE: Final = "sources.json"
 MONITORS_FILE: Final = "monitors.json"
 EVENTS_ROUTE: Final = "POST events"
 SIGHTING_SECONDS: Final = 5.0

@@ -12,7 +12,7 @@ from flowplane_engine.view.stalls.stall import Reason
 
 MAX_WEBHOOKS: Final = 10
 # Earlier releases would take these in `reasons` for damage, and lose all webhooks after a downgrade.
-LATER_REASONS: Final = (Reason.WAITING_CASE, Reason.LAGGING_EXPORT)
+LATER_REASONS: Final = (Reason.WAITING_CASE, Reason.LAGGING_EXPORT, Reason.LAGGING_SOURCE)
 
 
 class Webhook(msgspec.Struct, frozen=True, kw_only=True):

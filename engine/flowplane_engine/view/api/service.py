@@ -25,6 +25,7 @@ from flowplane_engine.view.api import (
     overview,
     processes,
     repairs,
+    sources,
     waits,
 )
 from flowplane_engine.view.api.request import Refused, Scope, ViewRequest, not_found
@@ -55,6 +56,7 @@ ROUTES: Final[Routes] = {
     **exports.ROUTES,
     **monitors.ROUTES,
     **cases.ROUTES,
+    **sources.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0

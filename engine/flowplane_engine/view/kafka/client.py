@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from aiokafka.protocol.metadata import MetadataRequest
 
 from flowplane_engine.view.kafka.connections import Connections
-from flowplane_engine.view.kafka.errors import KafkaFailed, check_code
+from flowplane_engine.view.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, KafkaFailed, check_code
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -21,7 +21,6 @@ _Value = TypeVar("_Value")
 
 _METADATA_SECONDS: Final = 10.0
 _MAX_PARTITIONS: Final = 2000
-_NO_LEADER: Final = 5
 
 
 class Partition(NamedTuple):
@@ -71,12 +70,14 @@ class KafkaClient:
         self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in response.topics}
         self._fresh_until = time.monotonic() + _METADATA_SECONDS
 
-    def check_topics(self) -> None:
+    def check_topics(self, *, may_be_missing: bool = False) -> None:
         """Raise `KafkaFailed` if a topic is missing or forbidden, or a partition has no leader."""
         for topic, code in self._codes.items():
-            check_code(code, topic)
+            if not (may_be_missing and code == UNKNOWN_TOPIC):
+                check_code(code, topic)
         for partition, leader in self.leaders.items():
-            check_code(0 if leader else _NO_LEADER, partition.topic)
+            if leader is None:
+                check_code(NO_LEADER, partition.topic)
 
     def _group_by_leader(self, values: Mapping[Partition, _Value]) -> dict[Broker, dict[Partition, _Value]]:
         groups: dict[Broker, dict[Partition, _Value]] = defaultdict(dict)

@@ -15,10 +15,10 @@ from aiokafka.record.memory_records import MemoryRecords
 from aiokafka.structs import TopicPartition
 
 from flowplane_engine.view.kafka.client import KafkaClient, Partition
-from flowplane_engine.view.kafka.errors import KafkaFailed, check_code
+from flowplane_engine.view.kafka.errors import check_code, to_failure
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
 
     from flowplane_engine.view.kafka.connections import Broker
 
@@ -36,12 +36,19 @@ class Edge(IntEnum):
 
 
 class Record(NamedTuple):
-    """The names of its headers are in lower case."""
+    """The names of its headers are in lower case, and its `timestamp` is in ms."""
 
+    partition: Partition
     offset: int
+    timestamp: int
     key: bytes | None
     value: bytes | None
     headers: dict[str, bytes]
+
+    @property
+    def size(self) -> int:
+        """About how many bytes it holds."""
+        return len(self.key or b"") + len(self.value or b"") + sum(map(len, self.headers.values()))
 
 
 class Fetched:
@@ -49,14 +56,16 @@ class Fetched:
 
     Attributes:
         is_out_of_range: the partition does not have the offset, so there are no records.
+        is_damaged: its records have ended early, because the one at `next_offset` cannot be read.
         end: the offset after the partition's last committed record.
     """
 
     def __init__(
         self, partition: Partition, offset: int, code: int, end: int, aborted: object, content: bytes | None
     ) -> None:
-        self.partition, self.end, self.code = partition, end, code
-        self.is_out_of_range, self.is_empty = code == _OUT_OF_RANGE, not content
+        self.partition, self.end = partition, end
+        self.is_out_of_range, self.is_empty, self.is_damaged = code == _OUT_OF_RANGE, not content, False
+        self.failure = to_failure(code, partition.topic) if code and not self.is_out_of_range else None
         self._records = PartitionRecords(
             TopicPartition(*partition),
             MemoryRecords(content or b""),
@@ -74,13 +83,13 @@ class Fetched:
         return int(self._records.next_fetch_offset)
 
     def __iter__(self) -> Iterator[Record]:
-        """Yield the records once, unpacking one batch at a time. Raises `KafkaFailed`."""
+        """Yield the records once, unpacking one batch at a time."""
         try:
             for it in self._records:
-                yield Record(it.offset, it.key, it.value, {name.lower(): value or b"" for name, value in it.headers})
+                headers = {name.lower(): value or b"" for name, value in it.headers}
+                yield Record(self.partition, it.offset, it.timestamp, it.key, it.value, headers)
         except Exception:  # noqa: BLE001 - each codec has its own errors
-            topic, number = self.partition
-            raise KafkaFailed(f"Partition {number} of {topic} is damaged at offset {self.next_offset}.") from None
+            self.is_damaged = True
 
 
 class Consumer(KafkaClient):
@@ -99,22 +108,17 @@ class Consumer(KafkaClient):
                     offsets[Partition(topic, number)] = offset
         return offsets
 
-    async def fetch(self, offsets: Mapping[Partition, int]) -> AsyncIterator[Fetched]:
-        """Yield the next records of each partition, after a short wait if there are none. Failures come last."""
+    async def fetch(self, offsets: Mapping[Partition, int]) -> tuple[list[Fetched], BaseException | None]:
+        """Return the next records of the partitions that work, and why another does not. It waits briefly for some."""
         groups = self._group_by_leader(offsets)
         asking = (self._fetch_from(broker, group, _FETCH_BYTES // len(groups)) for broker, group in groups.items())
         results = await asyncio.gather(*asking, return_exceptions=True)
         parts = [part for result in results if isinstance(result, list) for part in result]
         # While one broker has records, the others must not hold up its next ones.
         self._is_idle = all(part.is_empty for part in parts)
-        for part in parts:
-            if part.is_out_of_range or not part.code:
-                yield part
-        for result in results:
-            if isinstance(result, BaseException):
-                raise result
-        for part in parts:
-            check_code(0 if part.is_out_of_range else part.code, part.partition.topic)
+        failures = [result for result in results if isinstance(result, BaseException)]
+        failures += [part.failure for part in parts if part.failure]
+        return [part for part in parts if not part.failure], next(iter(failures), None)
 
     async def _fetch_from(self, broker: Broker, offsets: dict[Partition, int], max_bytes: int) -> list[Fetched]:
         # A broker fills its response in the order of the request, so each partition must be the first at times.

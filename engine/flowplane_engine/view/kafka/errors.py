@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+UNKNOWN_TOPIC: Final = 3
+NO_LEADER: Final = 5
 # By the protocol's error codes.
 _SENTENCES: Final = {
-    3: "Kafka has no topic {topic}. Create it, or check its name.",
-    5: "A partition of the topic {topic} has no leader.",
+    UNKNOWN_TOPIC: "Kafka has no topic {topic}. Create it, or check its name.",
+    NO_LEADER: "A partition of the topic {topic} has no leader.",
     6: "A partition of the topic {topic} has moved to another broker.",
     19: "The topic {topic} has too few replicas in sync.",
     29: "Kafka denies this user access to the topic {topic}.",
@@ -18,8 +20,13 @@ class KafkaFailed(Exception):
     """Kafka cannot be used now. The message is for the tenant, not for a log. It has no secret and no record."""
 
 
+def to_failure(code: int, topic: str) -> KafkaFailed:
+    """Return the failure for a broker's error code."""
+    sentence = _SENTENCES.get(code, "Kafka answers with its error code {code} for the topic {topic}.")
+    return KafkaFailed(sentence.format(code=code, topic=topic))
+
+
 def check_code(code: int, topic: str) -> None:
-    """Raise `KafkaFailed` if a broker's error code for a topic is not 0."""
+    """Raise `KafkaFailed` unless a broker's error code is 0."""
     if code:
-        sentence = _SENTENCES.get(code, "Kafka answers with its error code {code} for the topic {topic}.")
-        raise KafkaFailed(sentence.format(code=code, topic=topic))
+        raise to_failure(code, topic)

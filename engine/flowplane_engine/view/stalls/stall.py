@@ -26,6 +26,7 @@ class Reason(StrEnum):
     LONG_WAIT = "long_wait"
     WAITING_CASE = "waiting_case"
     LAGGING_EXPORT = "lagging_export"
+    LAGGING_SOURCE = "lagging_source"
 
 
 class Place(NamedTuple):

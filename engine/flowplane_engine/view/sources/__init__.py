@@ -1,0 +1,1 @@
+"""Kafka topics that the cluster reads: for their events, or to publish messages."""

@@ -1,0 +1,91 @@
+"""The cluster's sources. Kafka's client is loaded when there is one."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.view.events.file import LaterFormat
+from flowplane_engine.view.protocol import SOURCES_FILE
+from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.sources.source import Source
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.follower import Follower
+    from flowplane_engine.view.protocol import Answer, Command, ViewSettings
+    from flowplane_engine.view.sources.reader import Reader
+    from flowplane_engine.view.stalls.stall import Stall
+
+MAX_SOURCES: Final = 10
+
+
+class Surroundings(NamedTuple):
+    """The parts of the view that a source needs."""
+
+    events: EventStore
+    follower: Follower
+    settings: ViewSettings
+    send_command: Callable[[Command], Awaitable[Answer]]
+
+
+class Sources:
+    """Keeps a reader running for each source.
+
+    Attributes:
+        readers: by the ids of their sources.
+    """
+
+    def __init__(self, view: Surroundings) -> None:
+        self.readers: dict[str, Reader] = {}
+        self._view = view
+        self._file = Path(view.settings.data) / SOURCES_FILE
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._has_changed = asyncio.Event()
+        # After a downgrade, the sources rest with the file of their offsets.
+        with suppress(LaterFormat):
+            self.readers = {source.id: self._open(source) for source in read_entries(self._file, Source)}
+
+    def add(self, source: Source) -> Reader:
+        """Store a source, which begins to read. Raises `OSError` and `LaterFormat`."""
+        reader = self._open(source)
+        write_entries(self._file, [*(it.source for it in self.readers.values()), source])
+        self.readers[source.id] = reader
+        self._has_changed.set()
+        return reader
+
+    def delete(self, source_id: str) -> None:
+        """Delete a source with its offsets. Its events stay. Raises `OSError`."""
+        write_entries(self._file, [it.source for it in self.readers.values() if it.source.id != source_id])
+        if task := self._tasks.pop(source_id, None):
+            task.cancel()
+        self.readers.pop(source_id).position.delete()
+
+    def find_lags(self) -> list[Stall]:
+        """Return a stall for each source that lags."""
+        return [stall for reader in self.readers.values() if (stall := reader.find_lag())]
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        try:
+            while True:
+                for source_id in self.readers.keys() - self._tasks.keys():
+                    self._tasks[source_id] = task = asyncio.create_task(self.readers[source_id].run())
+                    task.add_done_callback(lambda _: self._has_changed.set())
+                await self._has_changed.wait()
+                self._has_changed.clear()
+                for task in self._tasks.values():
+                    if task.done():
+                        task.result()
+        finally:
+            for task in self._tasks.values():
+                task.cancel()
+
+    def _open(self, source: Source) -> Reader:
+        from flowplane_engine.view.sources.kinds import EventReader, MessageReader  # noqa: PLC0415
+
+        return MessageReader(source, self._view) if source.message else EventReader(source, self._view)
