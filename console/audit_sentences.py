@@ -81,6 +81,8 @@ SENTENCES: dict[str, str] = {
     "cluster.monitor_deleted": "Deleted a monitor",
     "cluster.monitor_model_stored": "Uploaded a monitor’s model",
     "cluster.monitor_model_deleted": "Removed a monitor’s model",
+    "cluster.source_created": "Added a Kafka source",
+    "cluster.source_deleted": "Removed a Kafka source",
     "cluster.webhook_created": "Created a webhook",
     "cluster.webhook_deleted": "Deleted a webhook",
     "cluster.webhook_tested": "Sent a test to a webhook",

@@ -60,6 +60,7 @@ class ViewEngine:
         # The view accepts the name, and then refuses to connect to its address.
         self.webhook_url = f"https://localhost:{self.port}/hidden"
         self.destination = {"url": self.webhook_url, "api_key": "hidden-key", "index_prefix": "orders"}
+        self.kafka = {"bootstrap_servers": f"localhost:{self.port}", "username": "ann", "password": "hidden-word"}
 
     @contextmanager
     def running(self):
@@ -139,6 +140,14 @@ class ViewEngine:
     def delete_exports(self):
         for export in self.request("GET", "/view/v1/exports").json()["items"]:
             self.request("DELETE", f"/view/v1/exports/{export['id']}")
+
+    def add_source(self):
+        body = {"kind": "messages", "kafka": self.kafka, "topics": ["orders"]}
+        return {"source_id": self.request("POST", "/view/v1/sources", json=body).json()["id"]}
+
+    def delete_sources(self):
+        for source in self.request("GET", "/view/v1/sources").json()["items"]:
+            self.request("DELETE", f"/view/v1/sources/{source['id']}")
 
     def wait_for_view(self):
         wait_for(self._has_view, seconds=60, what="The engine's view")

@@ -37,6 +37,7 @@ _VIEW_PAGES = (
     ("Messages", "view_messages"),
     ("Timers", "view_timers"),
     ("Received events", "view_received_events"),
+    ("Kafka sources", "view_sources"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
     ("Exports: search, events, traces", "view_exports"),

@@ -24,6 +24,7 @@ _REASONS = {
     "waiting_case": "Stuck cases of monitors",
     "lagging_view": "A view that lags",
     "lagging_export": "An export that lags",
+    "lagging_source": "A Kafka source that lags",
 }
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
 _LATEST_ALERTS = 10

@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import alerts, decoder, exports, instances, lists, overview, repairs
+from console.workflows import alerts, decoder, exports, instances, lists, overview, repairs, sources
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -19,6 +19,9 @@ urlpatterns = [
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/test", alerts.webhook_test, name="view_webhook_test"),
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/delete", alerts.webhook_delete, name="view_webhook_delete"),
     path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
+    path(f"{_VIEW}/sources", sources.source_list, name="view_sources"),
+    path(f"{_VIEW}/sources/new", sources.source_new, name="view_source_new"),
+    path(f"{_VIEW}/sources/<slug:source_id>/delete", sources.source_delete, name="view_source_delete"),
     path(f"{_VIEW}/exports", exports.export_list, name="view_exports"),
     path(f"{_VIEW}/exports/new", exports.export_new, name="view_export_new"),
     path(f"{_VIEW}/exports/<slug:export_id>/delete", exports.export_delete, name="view_export_delete"),

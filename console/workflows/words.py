@@ -36,6 +36,12 @@ STATES = {
         "failing": ("stops", "Failing"),
         "waiting": ("waits", "Waits for the view"),
     },
+    "source": {
+        "starting": ("moves", "Connecting"),
+        "current": ("runs", "Up to date"),
+        "behind": ("waits", "Behind"),
+        "failing": ("stops", "Failing"),
+    },
     "repair": {"running": ("moves", "In progress"), "done": ("done", "Done"), "stopped": ("", "Stopped")},
     "outcome": {
         "failed": ("stops", "Failed"),

@@ -27,11 +27,12 @@ STALL_REASONS = (
     "long_wait",
     "lagging_view",
     "lagging_export",
+    "lagging_source",
     "waiting_case",
 )
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
-_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}"}
+_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}", "source": "so_[0-9a-f]{16}"}
 
 
 def ask(
@@ -146,8 +147,26 @@ def delete_export(*, actor: Actor, cluster: ClusterDetail, export_id: str) -> No
     audit.record(actor, action=action, target=cluster.row, changes=known)
 
 
+def create_source(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Create a source, and return it. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    actor.require(Permission.WORKFLOWS_READ)
+    action = "cluster.source_created"
+    source = change(actor, cluster, "sources", encode(body), action=action, known={})
+    audit.record(actor, action=action, target=cluster.row, changes=_name("source", source["id"]))
+    return source
+
+
+def delete_source(*, actor: Actor, cluster: ClusterDetail, source_id: str) -> None:
+    """Delete a source. Its events and messages stay. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action, known = "cluster.source_deleted", _name("source", source_id)
+    change(actor, cluster, f"sources/{source_id}", b"{}", action=action, known=known, method="DELETE")
+    audit.record(actor, action=action, target=cluster.row, changes=known)
+
+
 def _name(kind: str, generated_id: str) -> audit.Changes:
-    """Return all that the audit trail may know of a webhook or an export. Raises `NotFound` for any other text."""
+    """Return all that the audit trail may know of a webhook, export or source. Raises `NotFound` for other text."""
     if not re.fullmatch(_GENERATED_IDS[kind], generated_id):
         raise NotFound(f"This cluster has no such {kind}.")
     return {kind: (None, generated_id)}

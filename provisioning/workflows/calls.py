@@ -46,7 +46,7 @@ _NOT_ACCEPTED = (
 )
 _UNCONFIRMED = (
     "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
-    "exports or monitors before you send it again."
+    "exports, sources or monitors before you send it again."
 )
 
 
@@ -95,7 +95,7 @@ def send(
         cluster.situation,
         has_endpoint=bool(row.endpoint_grpc),
         is_about_exports=target.startswith("exports"),
-        is_about_events=target.startswith(("event", "monitors")),
+        is_about_events=target.startswith(("event", "monitors", "sources")),
     )
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):

@@ -30,6 +30,11 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
         "kind": "search",
         "destination": {"url": "https://search.test"},
     },
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/sources"): {
+        "kind": "events",
+        "kafka": {"bootstrap_servers": "kafka.test"},
+        "topics": ["orders"],
+    },
     ("post", "/api/v1/api-credentials"): {"name": "more", "scopes": ["clusters:read"]},
 }
 

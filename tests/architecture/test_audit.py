@@ -121,6 +121,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.delete_exports()
         if "export_id" in route.pattern:
             ids |= engine.add_export()
+        if "source_id" in route.pattern:
+            ids |= engine.add_source()
         if "/repairs/new/" in route.pattern:
             engine.deploy("orders")
             engine.start("orders")
@@ -145,7 +147,11 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
 
 
 def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
-    """Return the fields of a route that creates a webhook or an export. Its URL must be the test's own."""
+    """Return the fields of a route that creates a webhook, an export or a source. Its server must be the test's own."""
+    if route.pattern.endswith("sources"):
+        return {"kafka": engine.kafka}
+    if route.pattern.endswith("sources/new"):
+        return engine.kafka | {"tls": "on", "topics": "orders", "start": "latest"}
     if route.pattern.endswith("exports"):
         return {"destination": engine.destination}
     if route.pattern.endswith("exports/new"):

@@ -169,6 +169,22 @@ DELIVERY = _answer(_DELIVERY)
 DELIVERY_WITH_BODY = _answer(_shape("DeliveryWithBody", base=_DELIVERY, body=serializers.DictField()))
 
 
+_KAFKA = _shape("Kafka", "bootstrap_servers sasl_mechanism?", tls=serializers.BooleanField())
+_MESSAGE_RULE = _shape("MessageRule", "name correlation_key", time_to_live_seconds=serializers.IntegerField())
+_SKIP = _shape("Skip", "topic reason", partition=serializers.IntegerField(), offset=serializers.IntegerField())
+_SOURCE = _shape(
+    "Source",
+    "id kind start created_at state lag_ms pending_count taken_count repeated_count skipped_count lost_count "
+    "error? error_at?",
+    kafka=_KAFKA(),
+    topics=serializers.ListField(child=serializers.CharField()),
+    message=_MESSAGE_RULE(allow_null=True),
+    skips=_SKIP(many=True),
+)
+SOURCES = _answer(_shape("Sources", "total", items=_SOURCE(many=True)))
+SOURCE = _answer(_SOURCE)
+
+
 def _only_for(kinds: str, field: Any = serializers.CharField, **options: Any) -> Any:
     return field(required=False, help_text=f"Only for {kinds}.", **options)
 

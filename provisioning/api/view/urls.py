@@ -6,7 +6,7 @@ from typing import Any
 
 from django.urls import URLPattern, path
 
-from provisioning.api.view import alerts, answers, exports, monitor_answers, monitors, requests, views
+from provisioning.api.view import alerts, answers, exports, monitor_answers, monitors, requests, sources, views
 from tenants.roles import Permission
 
 _INSTANCE = "instances/{instance_key}"
@@ -94,6 +94,8 @@ urlpatterns = [
     ),
     path("monitors/<str:monitor_id>/model", monitors.ModelView.as_view()),
     _ask(f"{_MONITOR}/comparison", "get_comparison", "Compare a monitor with its model", monitor_answers.COMPARISON),
+    path("sources", sources.SourcesView.as_view()),
+    path("sources/<str:source_id>", sources.SourceView.as_view()),
     path("exports", exports.ExportsView.as_view()),
     path("exports/<str:export_id>", exports.ExportView.as_view()),
 ]

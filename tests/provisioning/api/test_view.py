@@ -95,7 +95,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     definition_key = read(client, f"{view}/instances/{key}")["definition_key"]
     ids = {"instance_key": key, "process_id": process, "repair_id": done["id"], "definition_key": definition_key}
     wait_until(lambda: read(client, f"{view}/alerts")["items"])
-    ids |= view_engine.add_webhook() | view_engine.add_export()
+    ids |= view_engine.add_webhook() | view_engine.add_export() | view_engine.add_source()
     document = SchemaGenerator().get_schema(public=True)
     served = {
         f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
@@ -116,6 +116,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             sample = {"cursor": "1_1", "variable": "order"}.get(parameter["name"], kind.get("enum", ["1"])[0])
             value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
             read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value})
+    view_engine.delete_sources()
     view_engine.delete_exports()
 
 

@@ -1,0 +1,42 @@
+"""The fields with which a source or an export reaches a Kafka."""
+
+from __future__ import annotations
+
+from django import forms
+
+
+class KafkaForm(forms.Form):
+    """Its fields have the names that the view expects."""
+
+    bootstrap_servers = forms.CharField(
+        max_length=2000,
+        help_text="One or more, separated by commas. They and all brokers need public addresses.",
+        widget=forms.TextInput(attrs={"autocomplete": "off", "placeholder": "kafka.example.com:9092"}),
+        error_messages={"required": "Enter a server."},
+    )
+    tls = forms.BooleanField(
+        label="Use TLS",
+        required=False,
+        initial=True,
+        help_text="Only a network that an operator has allowed can be reached without it.",
+    )
+    ca_certificate = forms.CharField(
+        label="CA certificate",
+        max_length=20_000,
+        required=False,
+        help_text="In PEM, if no public authority has signed the brokers’ certificates.",
+        widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
+    )
+    username = forms.CharField(
+        label="User name", max_length=2000, required=False, widget=forms.TextInput(attrs={"autocomplete": "off"})
+    )
+    # Browsers would otherwise fill in the member's own password.
+    password = forms.CharField(
+        max_length=2000, required=False, strip=False, widget=forms.PasswordInput({"autocomplete": "new-password"})
+    )
+    sasl_mechanism = forms.ChoiceField(
+        label="SASL mechanism",
+        choices=[("", "PLAIN"), ("SCRAM-SHA-256", "SCRAM-SHA-256"), ("SCRAM-SHA-512", "SCRAM-SHA-512")],
+        required=False,
+        help_text="How the brokers check the user name and password.",
+    )

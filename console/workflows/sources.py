@@ -1,0 +1,112 @@
+"""The Kafka topics that a cluster reads."""
+
+from __future__ import annotations
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_GET, require_http_methods
+
+from common.errors import ControlPlaneError, NotFound
+from console.views.common import status_of
+from console.workflows.kafka import KafkaForm
+from console.workflows.page import Json, ViewPage, view_page
+from provisioning import workflows
+from provisioning.errors import NoView
+from tenants.roles import Permission
+
+_LIFETIMES = {60: "1 minute", 600: "10 minutes", 3600: "1 hour", 86_400: "1 day"}
+
+
+def _start(initial: str) -> forms.ChoiceField:
+    choices = {"earliest": "The oldest record", "latest": "The next record"}
+    return forms.ChoiceField(label="Begin with", choices=choices, initial=initial, widget=forms.RadioSelect)
+
+
+def _text(label: str, help_text: str) -> forms.CharField:
+    widget = forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"})
+    return forms.CharField(label=label, max_length=256, required=False, help_text=help_text, widget=widget)
+
+
+class EventsForm(KafkaForm):
+    """A new source of events."""
+
+    topics = forms.CharField(
+        max_length=5000, help_text="One or more, separated by commas.", error_messages={"required": "Enter a topic."}
+    )
+    start = _start("earliest")
+
+    def as_request(self) -> Json:
+        """Return the body for the view."""
+        data = self.cleaned_data
+        kafka = {name: data[name] for name in KafkaForm.base_fields}
+        return {"kind": "events", "kafka": kafka, "topics": [data["topics"]], "start": data["start"]}
+
+
+class MessagesForm(EventsForm):
+    """A new source of messages."""
+
+    start = _start("latest")
+    name = _text("Message name", "Without one, a message is named after its CloudEvent’s type.")
+    correlation_key = _text(
+        "Correlation key",
+        "Where a record has it: subject, key, or a path such as data.order.id. "
+        "A message without one can only start an instance.",
+    )
+    time_to_live_seconds = forms.TypedChoiceField(
+        label="Time to live",
+        choices=_LIFETIMES,
+        coerce=int,
+        initial=600,
+        help_text="A message waits this long for its instance, and a repeated one is ignored meanwhile.",
+    )
+
+    def as_request(self) -> Json:
+        """Return the body for the view."""
+        message = {name: self.cleaned_data[name] for name in ("name", "correlation_key", "time_to_live_seconds")}
+        return super().as_request() | {"kind": "messages", "message": message}
+
+
+@require_GET
+@view_page("events")
+def source_list(page: ViewPage) -> HttpResponse:
+    """Show each source's state, or why the cluster cannot have one."""
+    try:
+        sources = page.ask("sources")["items"]
+    except NoView as error:
+        return page.render("sources", {"problem": error.message})
+    for rule in filter(None, (source["message"] for source in sources)):
+        rule["time_to_live"] = _LIFETIMES.get(seconds := rule["time_to_live_seconds"], f"{seconds:,} s")
+    return page.render("sources", {"sources": sources})
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("events", Permission.WORKFLOWS_WRITE)
+def source_new(page: ViewPage) -> HttpResponse:
+    """Add a source of events, or of messages."""
+    kind = "messages" if page.request.GET.get("kind") == "messages" else "events"
+    data = page.request.POST if page.request.method == "POST" else None
+    form = MessagesForm(data) if kind == "messages" else EventsForm(data)
+    if form.is_valid():
+        try:
+            workflows.create_source(actor=page.actor, cluster=page.cluster, body=form.as_request())
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            return redirect(page.url("sources"))
+    return page.render("source_new", {"form": form, "kind": kind}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("events", Permission.WORKFLOWS_WRITE)
+def source_delete(page: ViewPage, source_id: str) -> HttpResponse:
+    """Confirm the removal of a source."""
+    if page.request.method == "POST":
+        workflows.delete_source(actor=page.actor, cluster=page.cluster, source_id=source_id)
+        messages.success(page.request, "The source was removed.")
+        return redirect(page.url("sources"))
+    source = next((it for it in page.ask("sources")["items"] if it["id"] == source_id), None)
+    if source is None:
+        raise NotFound("This cluster has no such source.")
+    return page.render("source_delete", {"source": source})

@@ -1,0 +1,81 @@
+"""A cluster's sources through the REST API and the console, with a real engine behind them."""
+
+import re
+
+import pytest
+
+from embedded.http_client import wait_for
+from provisioning.models import Cluster
+from tenants.models import AuditEvent
+from tenants.roles import Role
+from tests.conftest import set_role
+from tests.console.pages import text_of
+from tests.factories import make_person
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.django_db, pytest.mark.engine]
+
+
+@pytest.fixture
+def sources(cluster, view_engine):
+    """The address of the cluster's page. The REST route has /api/v1 before it."""
+    view_engine.serve(cluster)
+    view_engine.delete_sources()
+    return f"/clusters/{cluster.pk}/view/sources"
+
+
+def assert_audited_by_id(source_id):
+    set_role("flowplane_system")
+    events = dict(AuditEvent.objects.filter(action__contains=".source_").values_list("action", "changes"))
+    assert events == {f"cluster.source_{verb}": {"source": [None, source_id]} for verb in ("created", "deleted")}
+
+
+def test_a_program_manages_a_source(sources, view_engine, bearer, alice):
+    client, sources = bearer(alice, "clusters:read", "workflows:read", "workflows:write"), f"/api/v1{sources}"
+    body = {"kind": "messages", "kafka": view_engine.kafka, "topics": ["orders"], "message": {"name": "paid"}}
+    for wrong in ({"kind": "mail"}, {"topics": []}, {"kafka": {}}, {"message": {"time_to_live_seconds": 0}}):
+        assert client.post(sources, body | wrong, format="json").status_code == 400
+    created = client.post(sources, body, format="json")
+    source = created.json()
+    assert (created.status_code, source["start"], source["message"]["name"]) == (201, "latest", "paid")
+    listed = client.get(sources)
+    assert [it["id"] for it in listed.json()["items"]] == [source["id"]]
+    assert "hidden" not in created.text + listed.text
+    assert [client.delete(f"{sources}/{it}").status_code for it in ("..", *[source["id"]] * 2)] == [404, 204, 404]
+    assert_audited_by_id(source["id"])
+
+
+def test_a_member_adds_a_source_reads_its_error_and_removes_it(sources, view_engine, browser, bob):
+    client, viewer = browser(bob), browser(make_person(bob.organization, role=Role.VIEWER))
+    assert ["Read messages" in text_of(it, sources) for it in (client, viewer)] == [True, False]
+    form = view_engine.kafka | {"tls": "on", "topics": "orders , payments", "start": "latest"}
+    form |= {"correlation_key": " = data.order.id", "time_to_live_seconds": "3600"}
+    new = f"{sources}/new?kind=messages"
+    refused = client.post(new, form | {"correlation_key": "order"})
+    assert (refused.status_code, "must be subject" in refused.text, form["password"] in refused.text) == (
+        422,
+        True,
+        False,
+    )
+    assert [it.post(new, form).status_code for it in (viewer, client)] == [403, 302]
+
+    html = wait_for(lambda: text if "Failing" in (text := text_of(client, sources)) else None, seconds=60, what="It")
+    expected = "Messages from orders, payments", "is not public", ">data.order.id<", "1 hour", "TLS, SASL PLAIN"
+    assert [text for text in expected if text not in html] == []
+    (source_id,) = set(re.findall("so_[0-9a-f]{16}", html))
+    removal = f"{sources}/{source_id}/delete"
+    assert "stops reading" in text_of(client, removal)
+    assert [it.post(removal).status_code for it in (viewer, client)] == [403, 302]
+    assert client.get(removal).status_code == 404
+    assert_audited_by_id(source_id)
+
+
+def test_an_earlier_release_is_told_to_upgrade(cluster, browser, api, alice):
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.5.0")
+    sources, sentence = f"/clusters/{cluster.pk}/view/sources", "Upgrade the cluster to 1.6.0"
+    html = text_of(browser(alice), sources)
+    assert (sentence in html, "Read events" in html) == (True, False)
+    problem = api(alice).get(f"/api/v1{sources}").json()
+    assert (problem["code"], sentence in problem["detail"]) == ("no_view", True)
