@@ -190,6 +190,13 @@ def test_only_node_0_of_a_release_with_a_view_reaches_public_addresses(helm: str
     assert [*filter(is_open, [*private, "1.2.3.4", "2600:1::1", *public])] == public
     assert find_policies("1.3.0", {}) == find_policies("1.4.0", {"enabled": False}) == []
 
+    def find_ports(version: str, webhooks: dict[str, object]) -> list[int]:
+        return [port["port"] for port in find_policies(version, webhooks)[0]["egress"][0]["ports"]]
+
+    # Null removes the default, as reused values do.
+    assert find_ports("1.6.0", {}) == find_ports("1.6.0", {"ports": None}) == [443, 4318, 9092, 9093, 9094, 9096, 9411]
+    assert [find_ports(version, {"ports": [443, 9196]}) for version in ("1.5.0", "1.10.0")] == [[443], [443, 9196]]
+
 
 def test_only_listed_peers_reach_the_client_port(rendered: dict[str, list[Object]], helm: str) -> None:
     (rule,) = get_object(rendered["minimal"], "NetworkPolicy", "clients")["spec"]["ingress"]
@@ -292,6 +299,7 @@ REFUSED: list[tuple[Values, str]] = [
     ({"networkPolicy": {"clientsFrom": [{}]}}, "/networkPolicy/clientsFrom/0"),
     ({"networkPolicy": {"clientsFrom": [{"podSelectors": {}}]}}, "podSelectors"),
     ({"networkPolicy": {"dns": []}}, "/networkPolicy/dns"),
+    ({"networkPolicy": {"webhooks": {"ports": [0]}}}, "/networkPolicy/webhooks/ports/0"),
     ({"networkPolicy": {"webhooks": {"except": ["1.2.3.4"]}}}, "/networkPolicy/webhooks/except/0"),
     ({"edge": {"kind": "route"}}, "/edge/kind"),
     ({"updateStrategy": "Recreate"}, "/updateStrategy"),
