@@ -117,6 +117,17 @@ def test_only_a_release_with_the_view_leaves_memory_and_disk_for_it(harness, run
     assert (settings["FLOWPLANE_ENGINE_MEMORY_LIMIT"], settings.get("FLOWPLANE_ENGINE_VIEW_DISK")) == expected
 
 
+def test_only_a_release_with_the_view_gets_the_private_networks(harness, running):
+    def find_networks(version, *networks):
+        desired, folder = replace(running, release=DesiredRelease(version)), harness.folder(running)
+        region = replace(harness.settings, private_networks=networks)
+        values = build_environment(desired, folder, 0, read_ports(folder.ports), region)
+        return values.get("FLOWPLANE_ENGINE_WEBHOOK_NETWORKS")
+
+    assert find_networks("1.4.0", "127.0.0.1/32", "::1/128") == "127.0.0.1/32,::1/128"
+    assert find_networks("1.4.0") is find_networks("1.3.0", "127.0.0.1/32") is None
+
+
 def test_the_secret_is_in_one_private_file_and_in_no_command_line(harness, running):
     secret, path = settings_of(harness, running, 1)["CLUSTER_SECRET"], harness.folder(running).secret
     files = [file for file in harness.region.path.rglob("*") if file.is_file()]
