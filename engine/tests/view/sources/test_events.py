@@ -1,0 +1,163 @@
+"""Sources that store the events of a real Kafka."""
+
+import asyncio
+from contextlib import closing
+
+import pytest
+from aiokafka import AIOKafkaProducer, TopicPartition
+from aiokafka.admin import NewPartitions, RecordsToDelete
+from aiokafka.record.util import calc_crc32c
+from cloudevents.core.bindings.kafka import to_binary_event, to_structured_event
+from cloudevents.core.v1.event import CloudEvent
+from flowplane_engine.view.kafka import producer
+from flowplane_engine.view.kafka.settings import KafkaSettings
+from tests.cluster.client import wait_until
+from tests.rest.client import assert_refused, result_of
+from tests.servers.kafka import PASSWORD, USERNAME
+from tests.servers.relay import Relay
+from tests.view.client import find_view
+from tests.view.sources.reading import event
+
+
+def administer(kafka, method, argument):
+    async def call():
+        async with kafka.admin() as admin:
+            await getattr(admin, method)(argument)
+
+    asyncio.run(call())
+
+
+def stored(client, source):
+    return client.ask("events", source=source, order="asc", limit=1000)["items"]
+
+
+def test_events_of_each_mode_and_codec_arrive_once_over_tls_with_sasl(client, kafka, node):
+    topics = kafka.create_topic(), kafka.create_topic(2)
+    for codec in ("gzip", "snappy", "lz4", "zstd"):
+        for encode in (to_binary_event, to_structured_event):
+            attributes = {"id": f"{codec} {encode.__name__}", "source": "modes", "type": "a", "subject": "zoë"}
+            sent = encode(CloudEvent(attributes | {"datacontenttype": "application/json"}, {"text": "x" * 500}))
+            record = {"value": sent.value, "headers": list(sent.headers.items())}
+            kafka.send(topics[encode is to_binary_event], record, record, compression_type=codec)
+    kafka.send(topics[0], b"not json", {"key": b"deleted"}, event("", "modes"))
+    settings = {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate}
+    settings |= {"username": USERNAME, "password": PASSWORD, "sasl_mechanism": "scram-sha-512"}
+
+    source = client.wait_for(client.add(", ".join(topics), kafka=settings), taken_count=8, skipped_count=3)
+
+    assert (source["state"], source["repeated_count"], source["pending_count"]) == ("current", 8, 0)
+    assert [(it["subject"], it["data"]) for it in stored(client, "modes")] == [("zoë", {"text": "x" * 500})] * 8
+    assert [(it["topic"], it["partition"], it["offset"]) for it in source["skips"]] == [
+        (topics[0], 0, offset) for offset in (10, 9, 8)
+    ]
+    reasons = "has no id", "has no value", "not valid JSON"
+    assert all(reason in skip["reason"] for reason, skip in zip(reasons, source["skips"], strict=True))
+    assert (node.folder / "sources.json").stat().st_mode & 0o777 == 0o600
+    assert [word for word in (PASSWORD, USERNAME, "BEGIN") if word in str(source)] == []
+    assert [word for word in (PASSWORD, *topics, "zoë") if word in node.errors] == []
+
+
+def test_an_event_without_a_time_has_that_of_its_record(client, kafka):
+    topic = kafka.create_topic(config={"retention.ms": "-1"})
+    values = event(1, "times"), event(2, "times", time="2021-01-01T00:00:00Z")
+    kafka.send(topic, *({"value": value, "timestamp_ms": 1_600_000_000_000} for value in values))
+    client.wait_for(client.add(topic), taken_count=2)
+    assert [it["time"][:10] for it in stored(client, "times")] == ["2020-09-13", "2021-01-01"]
+
+
+def test_latest_leaves_out_the_past_but_nothing_of_a_new_partition_or_topic(client, kafka):
+    topic = kafka.create_topic()
+    kafka.send(topic, event("old", "latest"))
+    source = client.add(topic, "later", start="latest")
+    client.wait_for(source, state="failing", error="Kafka has no topic later. Create it, or check its name.")
+    administer(kafka, "create_partitions", {topic: NewPartitions(2)})
+    kafka.send(topic, *({"value": event(number, "latest"), "partition": number} for number in (0, 1)))
+    kafka.send("later", event(2, "latest"))
+    client.wait_for(source, state="current", taken_count=3, lag_ms=0)
+    assert sorted(it["id"] for it in stored(client, "latest")) == ["0", "1", "2"]
+
+
+def test_only_committed_records_are_read(client, kafka):
+    async def send(topic):
+        async with AIOKafkaProducer(bootstrap_servers=kafka.address, transactional_id=topic) as sender:
+            for end in (sender.abort_transaction, sender.commit_transaction):
+                await sender.begin_transaction()
+                await sender.send_and_wait(topic, event(end.__name__, "transactions"))
+                await end()
+
+    asyncio.run(send(topic := kafka.create_topic()))
+    client.wait_for(client.add(topic), taken_count=1, pending_count=0, state="current")
+    assert [it["id"] for it in stored(client, "transactions")] == ["commit_transaction"]
+
+
+def test_a_batch_that_cannot_be_unpacked_is_skipped(client, kafka, monkeypatch):
+    def spoil(records, max_bytes, build=producer._build_batch):
+        batch, count = build(records, max_bytes)
+        checked = batch[21:].replace(b"name", b"\xffame")
+        return batch[:17] + calc_crc32c(checked).to_bytes(4) + checked, count
+
+    async def send(topic):
+        settings = KafkaSettings(bootstrap_servers=kafka.address, tls=False)
+        with closing(producer.Producer(settings, ["127.0.0.1/32"], topic)) as sender:
+            await sender.send([producer.OutgoingRecord(b"", event(0, "spoilt"), [("name", b"")])] * 2)
+
+    monkeypatch.setattr(producer, "_build_batch", spoil)
+    asyncio.run(send(topic := kafka.create_topic()))
+    kafka.send(topic, event(1, "spoilt"))
+    source = client.wait_for(client.add(topic), taken_count=1, skipped_count=2)
+    assert (source["skips"][0]["offset"], "cannot be unpacked" in source["skips"][0]["reason"]) == (1, True)
+
+
+def test_a_killed_view_loses_and_repeats_nothing(client, kafka, node):
+    topic = kafka.create_topic(3)
+    source = client.add(topic)
+    for first in (0, 3000):
+        kafka.send(topic, *(event(number, "killed") for number in range(first, first + 3000)))
+        wait_until(lambda: find_view(node)).kill()
+    assert client.wait_for(source, taken_count=6000, pending_count=0)["repeated_count"] == 0
+    assert [it["count"] for it in client.ask("event-types")["items"] if it["source"] == "killed"] == [6000]
+
+
+def test_an_outage_is_a_stall_and_what_kafka_deletes_meanwhile_is_lost(client, kafka):
+    topic = kafka.create_topic()
+    kafka.send(topic, event(0, "outage"))
+    with Relay(kafka.relay_address, kafka.relayed_address):
+        source = client.add(topic, kafka={"bootstrap_servers": kafka.relayed_address, "tls": False})
+        client.wait_for(source, taken_count=1)
+    kafka.send(topic, *(event(number, "outage") for number in range(1, 6)))
+    administer(kafka, "delete_records", {TopicPartition(topic, 0): RecordsToDelete(4)})
+
+    def find_alerts():
+        return [it["stall"] for it in client.ask("alerts", state="open")["items"] if it["stall"]["subject"] == source]
+
+    (stall,) = wait_until(find_alerts)
+    assert (stall["reason"], "accepts no connection" in stall["explanation"]) == ("lagging_source", True)
+    with Relay(kafka.relay_address, kafka.relayed_address):
+        client.wait_for(source, state="current", taken_count=3, lost_count=3)
+        assert client.ask("stalls")["items"] == []
+    assert [it["id"] for it in stored(client, "outage")] == ["0", "4", "5"]
+
+
+@pytest.mark.parametrize(
+    ("members", "sentence"),
+    [
+        ({"topics": " , "}, "1 to 20 topics"),
+        ({"topics": ["orders/*"]}, "A topic's name"),
+        ({"kafka": {"bootstrap_servers": "kafka.test:99999"}}, "HOST:PORT"),
+        ({"kind": "events", "message": {"name": "paid"}}, "Only a source of the kind messages"),
+        ({"message": {"correlation_key": "order.id"}}, "subject, key, or a path"),
+        ({"message": {"time_to_live_seconds": 0}}, "time_to_live_seconds"),
+    ],
+)
+def test_a_bad_source_is_refused(client, members, sentence):
+    assert_refused(client.try_to_add("orders", **members), 400, sentence)
+
+
+def test_a_cluster_has_ten_sources_and_no_file_without_any(client, kafka, node):
+    topic = kafka.create_topic()
+    first, *_ = [client.add(topic) for _ in range(10)]
+    assert_refused(client.try_to_add(topic), 409, "at most 10 sources")
+    result_of(client.request("DELETE", f"sources/{first}"))
+    assert_refused(client.request("DELETE", f"sources/{first}"), 404, "no source")
+    client.delete_all()
+    assert not (node.folder / "sources.json").exists()

@@ -1,0 +1,118 @@
+"""Sources that publish the records of a real Kafka as messages."""
+
+import json
+
+import grpc
+import pytest
+from flowplane_engine.view.kafka.client import Partition
+from flowplane_engine.view.kafka.consumer import Record
+from flowplane_engine.view.sources.records import Unusable, to_messages
+from flowplane_engine.view.sources.source import MessageRule
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.view.client import find_view
+from tests.view.sources.reading import OPTIONS, SourceClient, event
+
+TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
+COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counted")
+
+
+def to_body(value, key=None, headers=None, **rule):
+    record = Record(Partition("orders", 2), 7, 0, key, value, headers or {})
+    (command,) = to_messages(record, MessageRule(**rule).clean(), 1_800_000_000_000)
+    return command.body
+
+
+@pytest.mark.parametrize(
+    ("value", "options", "expected"),
+    [
+        (b'{"a": [{"id": 17.0}]}', {"correlation_key": "$.data.a[0].id"}, {"correlationKey": "17"}),
+        (b"\xef\xbb\xbf{}", {"key": b"o-1", "correlation_key": " Key"}, {"correlationKey": "o-1"}),
+        (b"[1]", {}, {"variables": {"data": [1]}, "messageId": "orders/2/7", "timeToLive": 600_000}),
+        (b"{}", {"headers": {"traceparent": TRACEPARENT.encode()}}, {"variables": {"traceparent": TRACEPARENT}}),
+        (event(1, traceparent="nonsense"), {"name": ""}, {"name": "order.placed", "variables": {}}),
+    ],
+)
+def test_a_record_becomes_a_message(value, options, expected):
+    body = json.loads(to_body(value, **{"name": "paid"} | options))
+    assert {name: body[name] for name in expected} == expected
+
+
+def test_a_number_keeps_its_digits():
+    assert b"0.10000000000000000001" in to_body(event(1, data={"a": 0}).replace(b"0}", b"0.10000000000000000001}"))
+
+
+@pytest.mark.parametrize(
+    ("value", "options", "sentence"),
+    [
+        (None, {}, "has no value"),
+        (b"<order/>", {}, "neither a CloudEvent nor JSON"),
+        (b"[" * 100_000, {}, "neither a CloudEvent nor JSON"),
+        (b"{}", {}, "has no type"),
+        (b" " * 300_000, {}, "The limit is 256 kB"),
+        (event(1), {"correlation_key": "subject"}, "has no subject"),
+        (event(1), {"key": b"\xff", "correlation_key": "key"}, "has no key"),
+        (event(1, data={"id": {}}), {"correlation_key": "data.id"}, "has no data.id"),
+        (event(1, data_base64="/w=="), {}, "data is binary"),
+    ],
+    ids=lambda it: str(it)[:20],
+)
+def test_an_unusable_record_has_its_reason(value, options, sentence):
+    with pytest.raises(Unusable, match=sentence):
+        to_body(value, **options)
+
+
+def test_events_start_and_continue_an_instance_once(client, kafka):
+    waiting = receive_task("wait", message("order.paid", "=order"))
+    client.deploy(process(start("start", message("order.placed")), waiting, service_task("ship"), end()))
+    topic = kafka.create_topic()
+    kafka.send(topic, event("past", subject="o-0", data={"order": "o-0"}))
+    source = client.add(topic, message={"correlation_key": "subject"})
+    client.wait_for(source, state="current")
+    placed = event(1, subject="o-1", data={"order": "o-1"}, traceparent=TRACEPARENT)
+    attributes = {"specversion": b"1.0", "id": b"2", "source": b"bank", "type": b"order.paid", "subject": b"o-1"}
+    paid = {"value": b'{"amount": 5}', "headers": [(f"ce_{name}", value) for name, value in attributes.items()]}
+
+    kafka.send(topic, placed, placed, event(3), paid)
+
+    client.wait_for(source, taken_count=2, repeated_count=1, skipped_count=1)
+    (job,) = client.take_jobs("ship")
+    assert job["variables"] == {"order": "o-1", "amount": 5, "traceparent": TRACEPARENT}
+
+
+def test_a_message_that_the_engine_rejects_is_skipped(client, kafka):
+    kafka.send(topic := kafka.create_topic(), b'{"a":' * 200 + b"1" + b"}" * 200, b"{}")
+    source = client.wait_for(client.add(topic, message={"name": "deep"}, start="earliest"), taken_count=1)
+    assert "The engine rejects the message" in source["skips"][0]["reason"]
+
+
+def test_a_killed_view_starts_each_instance_once_and_in_order(client, kafka, node):
+    client.deploy(COUNTED)
+    topic, before = kafka.create_topic(2), node.instances_started()
+    kafka.send(topic, *({"value": b'{"n": %d}' % n, "partition": n % 2} for n in range(400)))
+    source = client.add(topic, message={"name": "count"}, start="earliest")
+    wait_until(lambda: node.instances_started() > before)
+    find_view(node).kill()
+
+    client.wait_for(source, state="current", pending_count=0)
+
+    jobs = sorted(node.take_jobs("counted"), key=lambda job: job.processInstanceKey)
+    numbers = [json.loads(job.variables)["n"] for job in jobs]
+    assert [[n for n in numbers if n % 2 == it] for it in (0, 1)] == [list(range(it, 400, 2)) for it in (0, 1)]
+
+
+def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):
+    with NodeProcess(tmp_path / "data", *OPTIONS, "--memory-limit", "90") as node, SourceClient(node, kafka) as client:
+        node.deploy()
+        node.deploy(COUNTED)
+        keys = []
+        with pytest.raises(grpc.RpcError):
+            keys.extend(node.create({"text": "x" * 100_000}) for _ in range(3000))
+        kafka.send(topic := kafka.create_topic(), b"{}", b"{}")
+        source = client.add(topic, message={"name": "count"}, start="earliest")
+        assert "memory is nearly full" in client.wait_for(source, state="failing", pending_count=2)["error"]
+        for key in keys:
+            node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
+        client.wait_for(source, state="current", taken_count=2, skipped_count=0)
