@@ -147,7 +147,8 @@ class ViewRequests:
         ):
             self._expect(201, "POST", "exports", body)
         assert self._customer.submit(self._address("exports/new?to=kafka"), topic=name, tls="on", **kafka)
-        assert self._customer.submit(self._address("exports/new?to=webhook"), url=url, processes=processes)
+        self._customer.submit(self._address("exports/new?to=webhook"), url=url, processes=processes)
+        assert self._expect(200, "GET", "exports").json()["total"] == 5
         self._wait_for_failed_export()
         for export in self._expect(200, "GET", "exports").json()["items"]:
             assert self._customer.submit(self._address(f"exports/{export['id']}/delete"))
