@@ -11,8 +11,8 @@ from flowplane_engine.view.outbound.signatures import make_secret
 from flowplane_engine.view.stalls.stall import Reason
 
 MAX_WEBHOOKS: Final = 10
-# Release 1.4.0 would take these in `reasons` for damage, and lose all webhooks after a downgrade.
-LATER_REASONS: Final = (Reason.LAGGING_EXPORT,)
+# Earlier releases would take these in `reasons` for damage, and lose all webhooks after a downgrade.
+LATER_REASONS: Final = (Reason.WAITING_CASE, Reason.LAGGING_EXPORT, Reason.LAGGING_SOURCE)
 
 
 class Webhook(msgspec.Struct, frozen=True, kw_only=True):
