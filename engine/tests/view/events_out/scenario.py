@@ -80,10 +80,14 @@ class EventsScenario(ViewScenario):
         self.wait(1)
         return key
 
+    def list_hidden(self):
+        """Return the keys of the flows of ad hoc subprocesses, which have no events of their own."""
+        query = "SELECT key FROM elements JOIN steps ON id = step WHERE role = 'hidden'"
+        return {key for (key,) in self.database.execute(query)}
+
     def list_logged(self):
         """Return the ids of each instance's events in the log's order, but for variables."""
-        query = "SELECT key FROM elements JOIN steps ON id = step WHERE role = 'hidden'"
-        hidden = {key for (key,) in self.database.execute(query)}
+        hidden = self.list_hidden()
         instances, active, incidents, logged = {}, set(), {}, defaultdict(list)
 
         def add(key, change):

@@ -67,11 +67,12 @@ def without_resolutions(grouped):
     return {key: [it for it in ids if not it.endswith("resolved")] for key, ids in grouped.items()}
 
 
-def assert_causal(events, logged):
+def assert_causal(events, scenario):
     """Each event is there, each end follows its start, and the instance's own events are the outermost."""
+    logged = scenario.list_logged()
     grouped = group_ids(it for it in events if "variable" not in it["type"])
     assert {key: sorted(ids) for key, ids in grouped.items()} == {key: sorted(ids) for key, ids in logged.items()}
-    started = set()
+    started = set(map(str, scenario.list_hidden()))
     for event in events:
         key, data = event["id"].partition("-")[0], event["data"]
         if event["type"].endswith(("started", "raised")):
@@ -104,7 +105,7 @@ def test_the_history_has_that_order_too_while_instances_go_on_and_after_a_rebuil
     play.scenario.rebuild()
     play.send()
     events, logged = drop_repeats(play.events), play.scenario.list_logged()
-    assert_causal(events, logged)
+    assert_causal(events, play.scenario)
     ordered = group_ids(it for it in events if "variable" not in it["type"])
     assert without_resolutions(ordered) == without_resolutions(logged)
 
@@ -116,4 +117,4 @@ def test_history_from_the_previous_release_is_in_an_order_that_could_have_happen
     play.advance(10)
     play.add_export()
     play.send()
-    assert_causal(play.events, play.scenario.list_logged())
+    assert_causal(play.events, play.scenario)

@@ -43,7 +43,7 @@ class _Place(NamedTuple):
 
     key: int
     time: int = 0
-    rank: int = 0
+    rank: tuple[int, ...] = ()
     outwards: int = 0
 
 
@@ -74,7 +74,7 @@ def list_history(database: sqlite3.Connection, instance: int, *, includes_variab
     ]
     placed += _place_ends(instance, rows, starts)
     for scope, step, time, name, value in database.execute(_VARIABLES, (instance,)) if includes_variables else ():
-        place = _Place(max(scope, starts.find_last_before(time)), time, rank=-2)
+        place = _Place(max(scope, starts.find_last_before(time)), time, rank=(-2,))
         placed.append((place, Note("set", instance, scope, step, time, name, value)))
     return [note for _, note in sorted(placed)]
 
@@ -86,9 +86,11 @@ def _place_ends(instance: int, rows: list[_Row], starts: _Starts) -> Iterator[tu
         if row.ended_at is None:
             continue
         if row.ended_after is None or row.end_rank is None:
-            place = _Place(max(row.key, starts.find_last_before(row.ended_at)), row.ended_at, -1, -row.key)
+            place = _Place(max(row.key, starts.find_last_before(row.ended_at)), row.ended_at, (-1,), -row.key)
             place = max(place, inner_ends.get(row.key, place)._replace(outwards=-row.key))
         else:
-            place = _Place(starts.find_last_up_to(row.ended_after), row.ended_at, row.end_rank, -row.key)
+            # The key may be another instance's.
+            rank = row.ended_after, row.end_rank
+            place = _Place(starts.find_last_up_to(row.ended_after), row.ended_at, rank, -row.key)
         inner_ends[row.parent] = max(place, inner_ends.get(row.parent, place))
         yield place, Note(row.state, instance, row.key, row.step, row.ended_at)
