@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.events.export import EventsExport
 from flowplane_engine.view.exports.search.export import SearchExport
+from flowplane_engine.view.exports.traces.export import TracesExport
 
 if TYPE_CHECKING:
     from flowplane_engine.view.exports.export import Export
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
 KINDS: Final[dict[str, type[Export]]] = {
     "search": SearchExport,
     "events": EventsExport,
+    "traces": TracesExport,
 }
 
 
