@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from common.errors import InvalidRequest, NotFound
+from provisioning import policy
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import change, encode, send
 from tenants import audit
@@ -26,12 +27,12 @@ STALL_REASONS = (
     "long_wait",
     "lagging_view",
     "lagging_export",
+    "lagging_source",
     "waiting_case",
 )
-EXPORT_KINDS = ("search",)
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
-_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}"}
+_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}", "source": "so_[0-9a-f]{16}"}
 
 
 def ask(
@@ -131,6 +132,7 @@ def create_export(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, An
     """Create an export, and return it. With variables, that needs `variables:read`. Raises as `start_repair`."""
     actor.require(Permission.WORKFLOWS_WRITE)
     actor.require(Permission.WORKFLOWS_READ)
+    policy.enforce(policy.export_refusal(cluster.situation, body["kind"]))
     action = "cluster.export_created"
     export = change(actor, cluster, "exports", encode(body), action=action, known={})
     audit.record(actor, action=action, target=cluster.row, changes=_name("export", export["id"]))
@@ -145,8 +147,26 @@ def delete_export(*, actor: Actor, cluster: ClusterDetail, export_id: str) -> No
     audit.record(actor, action=action, target=cluster.row, changes=known)
 
 
+def create_source(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Create a source, and return it. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    actor.require(Permission.WORKFLOWS_READ)
+    action = "cluster.source_created"
+    source = change(actor, cluster, "sources", encode(body), action=action, known={})
+    audit.record(actor, action=action, target=cluster.row, changes=_name("source", source["id"]))
+    return source
+
+
+def delete_source(*, actor: Actor, cluster: ClusterDetail, source_id: str) -> None:
+    """Delete a source. Its events and messages stay. Raises as `start_repair`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    action, known = "cluster.source_deleted", _name("source", source_id)
+    change(actor, cluster, f"sources/{source_id}", b"{}", action=action, known=known, method="DELETE")
+    audit.record(actor, action=action, target=cluster.row, changes=known)
+
+
 def _name(kind: str, generated_id: str) -> audit.Changes:
-    """Return all that the audit trail may know of a webhook or an export. Raises `NotFound` for any other text."""
+    """Return all that the audit trail may know of a webhook, export or source. Raises `NotFound` for other text."""
     if not re.fullmatch(_GENERATED_IDS[kind], generated_id):
         raise NotFound(f"This cluster has no such {kind}.")
     return {kind: (None, generated_id)}

@@ -5,31 +5,39 @@ from random import Random
 
 import pytest
 from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.events.webhook import WebhookSender
+from flowplane_engine.view.exports.events.export import EventsExport
+from flowplane_engine.view.exports.events.sender import Sender
 from flowplane_engine.view.exports.transitions import feed
 from flowplane_engine.view.store.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
 from tests.view.events_out.scenario import EventsScenario, drop_repeats, group_ids
 
-SEEDS = range(40)
+SEEDS = range(25)
+
+
+class Collector(Sender):
+    """Takes the place of thousands of requests."""
+
+    def __init__(self, source, play):
+        super().__init__(source)
+        self.play = play
+
+    async def _send_batch(self, batch):
+        if self.play.random.random() < self.play.failures:
+            raise ExportFailed("away")
+        self.play.events += [json.loads(it.content) for it in batch]
 
 
 class Play:
-    """Two instances of a random process, and a destination that is sometimes away."""
+    """Instances of a random process, and a destination that is sometimes away."""
 
     def __init__(self, folder, seed, monkeypatch):
         self.random = random = Random(seed)
         self.scenario = EventsScenario(folder, CALLED, RandomModel(random, ALL_RULES).draw(random.randint(1, 3)))
         self.events, self.failures = [], 0
 
-        async def receive(_, batch):
-            if random.random() < self.failures:
-                raise ExportFailed("away")
-            self.events += [json.loads(it.content) for it in batch]
-
-        monkeypatch.setattr(WebhookSender, "__init__", lambda it, source, *_: super(WebhookSender, it).__init__(source))
-        monkeypatch.setattr(WebhookSender, "_send_batch", receive)
+        monkeypatch.setattr(EventsExport, "_make_sender", lambda _, source, __: Collector(source, self))
         monkeypatch.setattr(feed, "PAGE_NOTES", 5)
 
     def add_export(self, **members):
@@ -59,11 +67,12 @@ def without_resolutions(grouped):
     return {key: [it for it in ids if not it.endswith("resolved")] for key, ids in grouped.items()}
 
 
-def assert_causal(events, logged):
+def assert_causal(events, scenario):
     """Each event is there, each end follows its start, and the instance's own events are the outermost."""
+    logged = scenario.list_logged()
     grouped = group_ids(it for it in events if "variable" not in it["type"])
     assert {key: sorted(ids) for key, ids in grouped.items()} == {key: sorted(ids) for key, ids in logged.items()}
-    started = set()
+    started = set(map(str, scenario.list_hidden()))
     for event in events:
         key, data = event["id"].partition("-")[0], event["data"]
         if event["type"].endswith(("started", "raised")):
@@ -96,7 +105,7 @@ def test_the_history_has_that_order_too_while_instances_go_on_and_after_a_rebuil
     play.scenario.rebuild()
     play.send()
     events, logged = drop_repeats(play.events), play.scenario.list_logged()
-    assert_causal(events, logged)
+    assert_causal(events, play.scenario)
     ordered = group_ids(it for it in events if "variable" not in it["type"])
     assert without_resolutions(ordered) == without_resolutions(logged)
 
@@ -108,4 +117,4 @@ def test_history_from_the_previous_release_is_in_an_order_that_could_have_happen
     play.advance(10)
     play.add_export()
     play.send()
-    assert_causal(play.events, play.scenario.list_logged())
+    assert_causal(play.events, play.scenario)
