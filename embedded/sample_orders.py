@@ -24,7 +24,7 @@ class SampleShop:
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         """Connect with the variables of a credential's environment file."""
-        self._url = f"{variables['ZEEBE_REST_ADDRESS'].rstrip('/')}/v2"
+        self._url = variables["ZEEBE_REST_ADDRESS"].rstrip("/")
         self._session = requests.Session()
         self._session.trust_env = False
         self._session.verify = variables["REQUESTS_CA_BUNDLE"]
@@ -35,7 +35,8 @@ class SampleShop:
             timeout=TIMEOUT_SECONDS,
         ).json()["access_token"]
         self._session.headers["Authorization"] = f"Bearer {token}"
-        wait_for(lambda: self._session.get(f"{self._url}/topology").ok or None, seconds=60, what="The engine's answer")
+        topology = f"{self._url}/v2/topology"
+        wait_for(lambda: self._session.get(topology).ok or None, seconds=60, what="The engine's answer")
 
     def fill(self) -> None:
         """Deploy the example, and leave its orders fulfilled, waiting, and with incidents."""
@@ -82,8 +83,12 @@ class SampleShop:
                 self._post(f"jobs/{job['jobKey']}/{outcome}", json=body)
             count -= len(jobs)
 
-    def _post(self, path: str, **content: Any) -> Any:
-        response = self._session.post(f"{self._url}/{path}", timeout=TIMEOUT_SECONDS, **content)
+    def send_events(self, events: list[dict[str, Any]]) -> None:
+        """Send a batch of CloudEvents."""
+        self._post("events", api="view/v1", json=events, headers={"Content-Type": "application/cloudevents-batch+json"})
+
+    def _post(self, path: str, *, api: str = "v2", **content: Any) -> Any:
+        response = self._session.post(f"{self._url}/{api}/{path}", timeout=TIMEOUT_SECONDS, **content)
         if not response.ok:
             raise SetupError(f"The engine refused {path}: {response.text}")
         return response.json() if response.content else None

@@ -20,7 +20,9 @@ from uuid import uuid4
 from playwright.sync_api import expect, sync_playwright
 
 from embedded.errors import SetupError
+from embedded.http_client import wait_for
 from embedded.machine import Machine, prepare_machine, running
+from embedded.sample_monitors import DEFINITIONS, send_sample_events
 from embedded.sample_month import fill_month
 from embedded.sample_orders import CARRIER_ERROR, SampleShop
 from embedded.scratch import free_ports, temporary_home
@@ -157,16 +159,32 @@ class BrowserUser:
 
     def connect_shop(self, cluster_id: str) -> SampleShop:
         """Create a credential through the REST API, and connect the sample shop with it."""
-        cookies = {cookie["name"]: cookie["value"] for cookie in self.page.context.cookies()}
-        address = f"{self.public_url}/api/v1/clusters/{cluster_id}/credentials"
-        created = self.page.request.post(address, data={"name": "shop"}, headers={"X-CSRFToken": cookies["csrftoken"]})
-        return SampleShop(created.json()["env"])
+        return SampleShop(self._post(f"/clusters/{cluster_id}/credentials", {"name": "shop"})["env"])
+
+    def watch_shop(self, cluster_id: str, shop: SampleShop) -> None:
+        """Create the sample monitors of a filled shop, and open their page once it shows a stuck case."""
+        send_sample_events(shop)
+        for definition in DEFINITIONS:
+            self._post(f"/clusters/{cluster_id}/view/monitors", definition)
+
+        def check() -> bool | None:
+            self.open(f"/clusters/{cluster_id}/view/monitors")
+            is_reading = self.page.get_by_text("Still reading").count()
+            return True if self.page.locator(".activity.held").count() and not is_reading else None
+
+        wait_for(check, seconds=120, what="A stuck case")
 
     def overflow(self, size: tuple[int, int]) -> int:
         """Resize the viewport and return the page's horizontal overflow in pixels."""
         self.page.set_viewport_size({"width": size[0], "height": size[1]})
         pixels: int = self.page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth")
         return pixels
+
+    def _post(self, path: str, body: dict[str, Any]) -> Any:
+        token = next(cookie["value"] for cookie in self.page.context.cookies() if cookie["name"] == "csrftoken")
+        return self.page.request.post(
+            f"{self.public_url}/api/v1{path}", data=body, headers={"X-CSRFToken": token}
+        ).json()
 
     def _press(self, name: str) -> None:
         self.page.get_by_role("button", name=name, exact=True).click()
@@ -208,7 +226,8 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         cluster_id = ada.create_cluster()
         ada.wait_for_phase("healthy")
         overview = ada.page.url
-        ada.connect_shop(cluster_id).fill()
+        shop = ada.connect_shop(cluster_id)
+        shop.fill()
         ada.page.reload()
         expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
         writer.capture(ada.page, "cluster", DESKTOP)
@@ -225,6 +244,9 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
         ada.page.emulate_media(color_scheme="dark")
         writer.capture(ada.page, "cluster-dark-phone", PHONE)
+        ada.page.emulate_media(color_scheme="light")
+        ada.watch_shop(cluster_id, shop)
+        writer.capture(ada.page, "monitors", (DESKTOP[0], 1200))
     if ada.errors:
         raise SetupError("The browser reported errors: " + "; ".join(ada.errors))
 

@@ -4,7 +4,9 @@ import json
 import socket
 import subprocess
 import uuid
+from base64 import b64encode
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import requests
@@ -40,6 +42,17 @@ MODEL = """<?xml version="1.0" encoding="UTF-8"?>
   </process>
   <!-- {revision} -->
 </definitions>"""
+# What a monitor of the events order.placed, order.paid and order.shipped is compared with.
+ORDER_MODEL = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL">
+  <process id="orders" name="Paid orders">
+    <startEvent id="start"/><sequenceFlow id="a" sourceRef="start" targetRef="placed"/>
+    <task id="placed" name="order.placed"/><sequenceFlow id="b" sourceRef="placed" targetRef="paid"/>
+    <task id="paid" name="order.paid"/><sequenceFlow id="c" sourceRef="paid" targetRef="shipped"/>
+    <task id="shipped" name="order.shipped"/><sequenceFlow id="d" sourceRef="shipped" targetRef="end"/>
+    <endEvent id="end"/>
+  </process>
+</definitions>"""
+ORDER_MODEL_BODY = {"file_name": "orders.bpmn", "content_base64": b64encode(ORDER_MODEL).decode()}
 
 
 def write_certificate(folder, host=HOST):
@@ -91,8 +104,8 @@ class ViewEngine:
         Cluster.objects.filter(pk=cluster.pk).update(audience=audience, endpoint_grpc=f"{HOST}:{self.port}")
         cluster.refresh_from_db()
 
-    def request(self, method, path, token="", **options):
-        headers = {"Authorization": f"Bearer {token or self._issuer.token(f'{self.audience_id}/1')}"}
+    def request(self, method, path, token="", headers=None, **options):
+        headers = {"Authorization": f"Bearer {token or self._issuer.token(f'{self.audience_id}/1')}", **(headers or {})}
         with requests.Session() as session:
             session.trust_env = False
             address = f"https://127.0.0.1:{self.port}{path}"
@@ -139,6 +152,32 @@ class ViewEngine:
     def delete_exports(self):
         for export in self.request("GET", "/view/v1/exports").json()["items"]:
             self.request("DELETE", f"/view/v1/exports/{export['id']}")
+
+    def send_events(self, subject, *steps, **attributes):
+        """Send an event for each step such as "shop:order.placed", a minute apart and up to now."""
+        now = datetime.now(UTC)
+        events = [
+            {"specversion": "1.0", "id": uuid.uuid4().hex, "source": source, "type": kind, "subject": subject}
+            | {"time": (now - timedelta(minutes=len(steps) - number)).isoformat(), **attributes}
+            for number, (source, kind) in enumerate((step.split(":") for step in steps), 1)
+        ]
+        headers = {"Content-Type": "application/cloudevents-batch+json"}
+        response = self.request("POST", "/view/v1/events", json=events, headers=headers)
+        assert response.ok, response.text
+
+    def add_monitor(self, **definition):
+        """Make a new monitor with a model the only one, and return its id once it has read the history."""
+        self.delete_monitors()
+        body = {"name": "Orders", "event_types": ["order.*"], **definition}
+        monitor_id = self.request("POST", "/view/v1/monitors", json=body).json()["id"]
+        path = f"/view/v1/monitors/{monitor_id}"
+        self.request("PUT", f"{path}/model", json=ORDER_MODEL_BODY)
+        wait_for(lambda: self.request("GET", path).json()["progress"]["is_caught_up"] or None, seconds=60, what=path)
+        return {"monitor_id": monitor_id}
+
+    def delete_monitors(self):
+        for monitor in self.request("GET", "/view/v1/monitors").json()["items"]:
+            self.request("DELETE", f"/view/v1/monitors/{monitor['id']}")
 
     def wait_for_view(self):
         wait_for(self._has_view, seconds=60, what="The engine's view")

@@ -62,10 +62,9 @@ class Discovery:
         return activities, [paths[edge] for edge in edges if edge in shown]
 
 
-def discover(graph: Json, variants: list[Json]) -> Discovery:
+def discover(graph: Json, variants: list[Json], *, has_given_ends: bool) -> Discovery:
     """Join the view's two answers. The most frequent variants are enough."""
-    ends = {it["id"] for it in graph["activities"] if it["is_end"]}
-    complete = [it for it in variants if any(step["id"] in ends for step in it["activities"])]
+    complete = [it for it in variants if _is_complete(graph, it, has_given_ends=has_given_ends)]
     # A complete case may have further steps, such as a mail after the delivery.
     past_end: Counter[str] = Counter()
     for variant in complete:
@@ -79,6 +78,15 @@ def discover(graph: Json, variants: list[Json]) -> Discovery:
     ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it["system"], it["via"])}
     paths = [it | {"is_return": (it["source"], it["target"]) in ways_back} for it in paths if it["count"]]
     return Discovery(activities, paths, graph["returns"], graph["case_count"], _median_duration(complete))
+
+
+def _is_complete(graph: Json, variant: Json, *, has_given_ends: bool) -> bool:
+    """As in the view, a learned end that a case has passed counts only if it might as well have come last."""
+    passed = [it["id"] for it in variant["activities"]]
+    ends = {it["id"] for it in graph["activities"] if it["is_end"]}
+    if not has_given_ends:
+        ends &= {passed[-1], *(it["target"] for it in graph["edges"] if it["source"] == passed[-1])}
+    return not ends.isdisjoint(passed)
 
 
 def _find_ways_back(graph: Json, system: str, via: str) -> set[tuple[str, str]]:

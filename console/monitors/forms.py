@@ -32,6 +32,7 @@ class MonitorForm(forms.Form):
     """A monitor's definition."""
 
     name = forms.CharField(max_length=100, error_messages={"required": "Enter a name."})
+    id = _code("ID", "For addresses and programs. By default it is made from the name.", "")
     event_types = _choices("Types that the cluster has received")
     type_patterns = _code("Types by pattern", "Separated by commas. A * stands for any text.", "shop.*")
     event_sources = _choices("Only from these sources")
@@ -51,7 +52,6 @@ class MonitorForm(forms.Form):
         super().__init__(data, initial=monitor)
         for name, pairs in seen.items():
             labels, chosen = dict(pairs), monitor.get(name, [])
-            # The chosen ones keep their order, because a monitor begins again when a list changes.
             values = dict.fromkeys([*chosen, *list(labels)[:_MAX_CHOICES]])
             self.fields[name].choices = [(it, labels.get(it, it)) for it in values]  # type: ignore[attr-defined]
 

@@ -60,10 +60,11 @@ def variants(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 def _show(page: ViewPage, monitor: Json, percentage: int | None = None) -> Json:
     found = page.ask("monitors", monitor["id"], "graph")
-    discovery = discover(found, page.ask("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"])
+    frequent = page.ask("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"]
+    discovery = discover(found, frequent, has_given_ends=bool(monitor["end_activities"]))
     percentage = discovery.readable_percentage if percentage is None else percentage
     drawing = _draw(page, monitor["id"], discovery, percentage) if discovery.activities else None
-    return {"monitor": monitor, "graph": found, "discovery": discovery, "drawing": drawing, "percentage": percentage}
+    return {"monitor": monitor, "discovery": discovery, "drawing": drawing, "percentage": percentage}
 
 
 def _draw(page: ViewPage, monitor_id: str, discovery: Discovery, percentage: int) -> Drawing:

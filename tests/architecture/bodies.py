@@ -9,7 +9,9 @@ from tests.architecture.routes import Route
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
+from tests.views import ORDER_MODEL_BODY
 
+_MONITORS = "/api/v1/clusters/<uuid:cluster_id>/view/monitors"
 # Valid bodies, so that only the role can cause a rejection.
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/organizations"): {"name": "Elm"},
@@ -23,6 +25,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": LATER_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/downgrade"): {"release": PREVIOUS_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
+    ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
+    ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
+    ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/sleep-calendar"): OFFICE_HOURS | {"ends": "20:00"},

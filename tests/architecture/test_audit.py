@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from django.core.files.uploadedfile import SimpleUploadedFile
 
 from billing.models import Budget, Coupon
 from provisioning import services
@@ -25,7 +26,7 @@ from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person
 from tests.provisioning.rows import make_healthy, offer_release, put_on_former_engine
-from tests.views import ViewEngine, view_engine
+from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
 __all__ = ["view_engine"]
 
@@ -54,6 +55,7 @@ ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
 PAYING = ("/payment/card", "/payment/pay")
 
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
+_MONITOR = "clusters/<uuid:cluster_id>/view/monitors/<slug:monitor_id>"
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/api-credentials/<uuid:credential_id>"): {"is_disabled": True},
     ("patch", f"/api/v1/{_CREDENTIAL}"): {"is_disabled": True},
@@ -78,6 +80,9 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
     "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
+    "/clusters/<uuid:cluster_id>/view/new-monitor": {"name": "More", "type_patterns": "order.*"},
+    f"/{_MONITOR}/change": {"name": "Renamed", "type_patterns": "order.*"},
+    f"/{_MONITOR}/model": {"file": SimpleUploadedFile("orders.bpmn", ORDER_MODEL)},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
@@ -121,6 +126,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.delete_exports()
         if "export_id" in route.pattern:
             ids |= engine.add_export()
+        if "monitor" in route.pattern:
+            ids |= engine.add_monitor()
         if "/repairs/new/" in route.pattern:
             engine.deploy("orders")
             engine.start("orders")

@@ -107,6 +107,7 @@ def test_another_organizations_objects_return_404(
         "invoice_id": make_invoice(alice.organization).pk,
         "token": "not-a-token",
         "process_id": "order-fulfilment",
+        "monitor_id": "orders",
         "key": 1,
         "action": "retry",
         "webhook_id": "wh_1",

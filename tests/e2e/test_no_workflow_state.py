@@ -23,7 +23,9 @@ from pyzeebe.proto import gateway_pb2_grpc
 
 import examples.order_fulfilment
 from embedded.http_client import wait_for
+from embedded.sample_orders import SampleShop
 from provisioning.backends.local.layout import RegionFolder
+from tests.e2e import monitor_requests
 from tests.e2e.bills import download_bills
 from tests.e2e.canaries import (
     control_plane_files,
@@ -57,6 +59,7 @@ CANARIES = (
     "resource name",
     "REST traffic",
     "request text",
+    *monitor_requests.CANARIES,
     "export URL",
     "export credentials",
 )
@@ -139,8 +142,9 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         program = [sys.executable, "-P", REST_CLIENT, canaries["REST traffic"]]
         subprocess.run(program, cwd=tmp_path, env=variables, check=True, timeout=240)
         view = ViewRequests(customer, cluster_id, canaries)
+        monitor_requests.make_monitor(view, SampleShop(variables), canaries)
         answers = view.ask()
-        shown = CANARIES[:7]
+        shown = (*CANARIES[:7], *monitor_requests.CANARIES)
         assert [name for name in shown if canaries[name] not in answers] == []
         view.export()
         view.repair()
@@ -169,6 +173,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         bills = download_bills(stack, customer, cluster_id)
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
+    assert find_canaries({"event": canaries["event data"]}, files(stack.home.region)), "the cluster has lost its events"
     assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"
     logs = list(files(RegionFolder(stack.home.region / "local").cluster(UUID(cluster_id)).node(0).log))
     assert any(content for _, content in logs), "the engine has no log"
@@ -213,3 +218,6 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         *find_canaries(canaries | key_only, iter([("the metrics", metrics)])),
     ]
     assert found == []
+
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+    assert find_canaries({name: canaries[name] for name in CANARIES}, files(stack.home.region)) == []

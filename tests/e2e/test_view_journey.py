@@ -9,6 +9,7 @@ from embedded.http_client import wait_for
 from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
 from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
 from tests.e2e.encrypted_variables import decode_variables
+from tests.e2e.monitor_pages import walk_monitors
 from tests.e2e.page_checks import PageChecker
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -53,6 +54,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
             expect(page.locator("tbody tr").first).to_be_visible()
             checker.check()
         assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
+        walk_monitors(ada, checker, shop, cluster_id, tmp_path)
         assert ada.errors == []
         ada.open(f"{cluster}/view/instances/1")
         checker.check()

@@ -6,9 +6,11 @@ import requests
 
 from embedded.http_client import wait_for
 from embedded.scratch import free_port
+from tests.e2e import monitor_requests
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
 CONSOLE_PAGES = (
+    *monitor_requests.CONSOLE_PAGES,
     "overview",
     "attention?process={process_id}",
     "alerts?webhook={request_text}",
@@ -30,6 +32,7 @@ CONSOLE_PAGES = (
     "repairs/new/set_variables?instance={instance_key}&name=order&scope_key={instance_key}",
 )
 QUESTIONS = (
+    *monitor_requests.QUESTIONS,
     "overview",
     "stalls",
     "processes",
@@ -51,6 +54,7 @@ QUESTIONS = (
     "deliveries",
 )
 REFUSED = {
+    **monitor_requests.REFUSED,
     "processes/{request_text}": 404,
     "instances/{request_text}": 400,
     "instances/{instance_key}/{request_text}": 404,
@@ -74,10 +78,10 @@ class ViewRequests:
 
     def ask(self):
         """Ask every question and open every page, also without signing in. Return the text of the answers."""
-        texts = [self._expect(200, "GET", path).text for path in QUESTIONS]
+        texts = [self.expect(200, "GET", path).text for path in QUESTIONS]
         texts += [self._customer.page(self._address(path)) for path in CONSOLE_PAGES]
         for path, status in REFUSED.items():
-            self._expect(status, "GET", path)
+            self.expect(status, "GET", path)
         root = self._customer.public_url
         for path in (*QUESTIONS, *REFUSED, *CONSOLE_PAGES):
             for address in (f"{root}/api/v1{self._address(path)}", f"{root}{self._address(path)}"):
@@ -90,17 +94,17 @@ class ViewRequests:
         text, selected = self._names["request_text"], {"instances": [self.instance_key]}
         wanted = {"process": self._names["process_id"], "variable": [f"order.customer = {self._names['variable']}"]}
         change = {"action": {"type": "set_variables", "variables": {text: text}}, "filter": wanted}
-        assert self._expect(200, "POST", "repairs?dry_run=true", change).json()["instance_count"] == 1
+        assert self.expect(200, "POST", "repairs?dry_run=true", change).json()["instance_count"] == 1
         assert self._run(change)["succeeded_count"] == 1
         assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
         move = {"type": "move", "source": self._failed_element(), "target": text}
         assert self._run({"action": move, **selected})["failed_count"] == 1
         form = self._address("repairs/new/set_variables?instance={instance_key}")
         assert self._customer.submit(form, name=text, value=f'"{text}"')
-        self._expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
-        self._expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
-        self._expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
-        self._expect(200, "POST", "rebuild")
+        self.expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
+        self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
+        self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
+        self.expect(200, "POST", "rebuild")
 
     def alert(self):
         """Create a webhook at an address that the view refuses to connect to, then test, replay and remove it."""
@@ -110,53 +114,61 @@ class ViewRequests:
             "name": text,
             "processes": [self._names["process_id"]],
         }
-        webhook = f"webhooks/{self._expect(201, 'POST', 'webhooks', body).json()['id']}"
-        delivery = f"deliveries/{self._expect(200, 'POST', f'{webhook}/test').json()['id']}"
-        wait_for(lambda: self._expect(200, "GET", delivery).json()["error"] or None, seconds=60, what="The delivery")
-        self._expect(200, "POST", f"{delivery}/replay")
+        webhook = f"webhooks/{self.expect(201, 'POST', 'webhooks', body).json()['id']}"
+        delivery = f"deliveries/{self.expect(200, 'POST', f'{webhook}/test').json()['id']}"
+        wait_for(lambda: self.expect(200, "GET", delivery).json()["error"] or None, seconds=60, what="The delivery")
+        self.expect(200, "POST", f"{delivery}/replay")
         assert text in self._customer.page(self._address("alerts"))
-        self._expect(204, "DELETE", webhook)
+        self.expect(204, "DELETE", webhook)
 
     def export(self):
         """Set up exports to an address that the view refuses to connect to, wait for their errors, and remove them."""
         url, secret = f"https://localhost:{free_port()}/{self._names['export_URL']}", self._names["export_credentials"]
         form = {"url": url, "index_prefix": self._names["export_URL"]}
         body = {"kind": "search", "destination": form | {"username": secret, "password": secret}}
-        self._expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, "password": secret}})
-        self._expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, secret: secret}})
-        self._expect(201, "POST", "exports", body | {"includes_variables": True})
-        self._expect(409, "POST", "exports", body)
-        self._expect(204, "DELETE", f"exports/{self._wait_for_failed_export()}")
-        self._expect(404, "DELETE", "exports/{export_credentials}")
+        self.expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, "password": secret}})
+        self.expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, secret: secret}})
+        self.expect(201, "POST", "exports", body | {"includes_variables": True})
+        self.expect(409, "POST", "exports", body)
+        self.expect(204, "DELETE", f"exports/{self._wait_for_failed_export()}")
+        self.expect(404, "DELETE", "exports/{export_credentials}")
         assert self._customer.submit(self._address("exports/new"), api_key=secret, **form)
         assert self._customer.submit(self._address(f"exports/{self._wait_for_failed_export()}/delete"))
 
     def ask_in_vain(self, status):
         """Ask a view that cannot answer."""
         for path in QUESTIONS:
-            self._expect(status, "GET", path)
+            self.expect(status, "GET", path)
+
+    def expect(self, status, method, path, body=None, headers=None):
+        response = self._customer.request(method, self._address(path), body, headers)
+        assert response.status_code == status, (path, response.text)
+        return response
+
+    def submit(self, path, **fields):
+        """Submit a page's form, and return whether it was accepted."""
+        return self._customer.submit(self._address(path), **fields)
+
+    def upload(self, path, file):
+        """Submit a file's name and content, and return the status."""
+        return self._customer.upload(self._address(path), file)
 
     def _wait_for_failed_export(self):
         def find():
-            return next((it["id"] for it in self._expect(200, "GET", "exports").json()["items"] if it["error"]), None)
+            return next((it["id"] for it in self.expect(200, "GET", "exports").json()["items"] if it["error"]), None)
 
         export_id = wait_for(find, seconds=60, what="The export's error")
         assert self._names["export_URL"] in self._customer.page(self._address("exports"))
         return export_id
 
     def _failed_element(self):
-        return self._expect(200, "GET", "incidents?instance={instance_key}").json()["items"][0]["element_id"]
+        return self.expect(200, "GET", "incidents?instance={instance_key}").json()["items"][0]["element_id"]
 
     def _run(self, body):
-        path = f"repairs/{self._expect(202, 'POST', 'repairs', body).json()['id']}"
-        wait_for(lambda: self._expect(200, "GET", path).json()["state"] == "done" or None, seconds=60, what="A repair")
-        self._expect(200, "GET", f"{path}/instances")
-        return self._expect(200, "POST", f"{path}/stop").json()
+        path = f"repairs/{self.expect(202, 'POST', 'repairs', body).json()['id']}"
+        wait_for(lambda: self.expect(200, "GET", path).json()["state"] == "done" or None, seconds=60, what="A repair")
+        self.expect(200, "GET", f"{path}/instances")
+        return self.expect(200, "POST", f"{path}/stop").json()
 
     def _address(self, path):
         return f"{self._view}/{path.format_map(self._names)}"
-
-    def _expect(self, status, method, path, body=None, headers=None):
-        response = self._customer.request(method, self._address(path), body, headers)
-        assert response.status_code == status, (path, response.text)
-        return response

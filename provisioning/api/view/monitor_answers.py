@@ -56,7 +56,7 @@ _STEP = _shape(
 GRAPH = _answer(
     _shape(
         "Graph",
-        "case_count step_count variant_count edge_count",
+        "case_count step_count stuck_count last_at? variant_count edge_count",
         activities=_ACTIVITY(many=True),
         edges=_shape("GraphEdge", "source target count mean_ms typical_ms")(many=True),
         returns=_shape("Return", "system via count case_count")(many=True),
@@ -66,7 +66,7 @@ GRAPH = _answer(
 )
 VARIANTS = _answer(_shape("Variants", "case_count", base=_page(_VARIANT), progress=_PROGRESS()))
 CASES = _answer(_shape("Cases", base=_page(_CASE), progress=_PROGRESS()))
-STEPS = _answer(_shape("CaseSteps", case=_CASE(), items=_STEP(many=True), progress=_PROGRESS()))
+STEPS = _answer(_shape("CaseSteps", "total", case=_CASE(), items=_STEP(many=True), progress=_PROGRESS()))
 
 _MODEL = _shape("Model", "name file_name element_count stored_at")
 _DEVIATION = _shape(

@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.django_db, pytest.mark.engine]
 ROUTES = [
     route
     for file in sorted(SOURCE.glob("flowplane_engine/view/api/*.py"))
-    for route in re.findall(r'"((?:GET|POST|DELETE) [^"]+)": _', file.read_text())
+    for route in re.findall(r'"((?:GET|POST|PUT|DELETE) [^"]+)": _', file.read_text())
 ]
 DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"
 CANCEL = {"type": "cancel"}
@@ -96,6 +96,9 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids = {"instance_key": key, "process_id": process, "repair_id": done["id"], "definition_key": definition_key}
     wait_until(lambda: read(client, f"{view}/alerts")["items"])
     ids |= view_engine.add_webhook() | view_engine.add_export()
+    view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
+    ids |= view_engine.add_monitor(end_activities=["order.shipped"])
+    wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
     document = SchemaGenerator().get_schema(public=True)
     served = {
         f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
@@ -105,7 +108,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     }
     assert {"GET overview", "POST rebuild"} < set(ROUTES) <= served.keys()
     for path, operation in (served[route] for route in ROUTES if route.startswith("GET")):
-        answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}")
+        needed = {it["name"]: "1" for it in operation["parameters"] if it["in"] == "query" and it.get("required")}
+        answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **needed)
         schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
         strict = to_strict_schema(schema | {"components": document["components"]})
         assert [(e.json_path, e.message) for e in jsonschema.Draft202012Validator(strict).iter_errors(answer)] == []
@@ -117,6 +121,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
             read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value})
     view_engine.delete_exports()
+    view_engine.delete_monitors()
 
 
 def test_filters_and_pages_reach_the_view(client, view, view_engine, process):
