@@ -4,10 +4,20 @@ from __future__ import annotations
 
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.situation import Deletion, Situation
-from provisioning.spec import FIRST_EXPORTING_RELEASE, FIRST_VIEW_RELEASE, Lifecycle, can_export, has_view
+from provisioning.spec import (
+    FIRST_EVENTS_RELEASE,
+    FIRST_EXPORTING_RELEASE,
+    FIRST_VIEW_RELEASE,
+    Lifecycle,
+    can_export,
+    has_view,
+    takes_events,
+)
 
 
-def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False) -> ViewUnavailable | None:
+def view_refusal(
+    situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False, is_about_events: bool = False
+) -> ViewUnavailable | None:
     """Return why the view cannot be asked, or None.
 
     An unhealthy engine is still asked, because that is when people need its view. A region's maintenance and a pause
@@ -22,6 +32,11 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: 
             f"Engine release {situation.release} has no exports. Upgrade the cluster to {FIRST_EXPORTING_RELEASE} or "
             "later to export to a search server."
         )
+    if is_about_events and not takes_events(situation.release):
+        return NoView(
+            f"Engine release {situation.release} takes no outside events and has no monitors. Upgrade the cluster to "
+            f"{FIRST_EVENTS_RELEASE} or later."
+        )
     if not has_view(situation.release):
         return NoView(
             f"Engine release {situation.release} has no view. Upgrade the cluster to {FIRST_VIEW_RELEASE} or later to "
@@ -32,3 +47,12 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, is_about_exports: 
     if not has_endpoint:
         return EngineNotRunning("This cluster’s engine has not started yet. Try again when the cluster is healthy.")
     return None
+
+
+def export_refusal(situation: Situation, kind: str) -> NoView | None:
+    """Return why the cluster's release cannot have this kind of export, or None."""
+    if kind == "search" or not situation.is_managed or takes_events(situation.release):
+        return None
+    return NoView(
+        f"Engine release {situation.release} exports no {kind}. Upgrade the cluster to {FIRST_EVENTS_RELEASE} or later."
+    )

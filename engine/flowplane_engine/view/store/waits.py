@@ -87,6 +87,8 @@ class Waits:
         state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)
+        if not self._elements.is_restoring:
+            self._elements.traces.add_failure(event, self._elements.now)
         if event.message:
             query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
@@ -144,6 +146,7 @@ class Waits:
             "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
             (event.key, event.owner_key, instance, step, reason, elements.now, event.message[:_MAX_MESSAGE_LENGTH]),
         )
+        elements.order.note_start(event.key)
         self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
         elements.tallies.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
 
