@@ -31,7 +31,7 @@ __all__ = ["region"]
 VIEW_IDS = {"instance_key": "1", "definition_key": "1", "process_id": "orders", "repair_id": "1"}
 VIEW_IDS |= {"key": "1", "action": "cancel", "webhook_id": f"wh_{1:016}", "delivery_id": "1"}
 VIEW_IDS |= {"monitor_id": "orders"}
-VIEW_IDS |= {"export_id": f"ex_{1:016}"}
+VIEW_IDS |= {"export_id": f"ex_{1:016}", "source_id": f"so_{1:016}"}
 
 
 @dataclass(frozen=True)

@@ -47,7 +47,13 @@ _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 # With one of these the view may have work, even if nothing is deployed.
-_FILES_WITH_WORK: Final = (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE, protocol.EVENTS_FILE, protocol.MONITORS_FILE)
+_FILES_WITH_WORK: Final = (
+    protocol.WEBHOOKS_FILE,
+    protocol.EXPORTS_FILES,
+    protocol.EVENTS_FILE,
+    protocol.MONITORS_FILE,
+    protocol.SOURCES_FILE,
+)
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
@@ -65,12 +71,14 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        self._is_needed = any((settings.data / it).exists() for it in _FILES_WITH_WORK)
+        self._is_needed = any(any(settings.data.glob(it)) for it in _FILES_WITH_WORK)
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
         self._questions = 0
         self._events = EventAdmission(self._ask_child)
+        if not settings.has_view:
+            node.tracing.follow(None)
         if self._is_here:
             node.serve_view = self._serve_peer
             for replica in node.replicas.values():
@@ -134,8 +142,12 @@ class ViewHost:
                     self._is_needed = True
                     self._has_news.set()
                     await self._is_connected.wait()
-                request.progress = self._describe_progress()
-                return protocol.read_answer(await self._channel.ask(protocol.encode(request)))
+                channel, request.progress = self._channel, self._describe_progress()
+                answer = protocol.read_answer(await channel.ask(protocol.encode(request)))
+                if isinstance(request, Question) and request.method != "GET" and request.target.startswith("exports"):
+                    # The client's next instance must find tracing on or off.
+                    await self._report_once(channel)
+                return answer
         except ChannelClosed:
             self._has_news.set()
             raise
@@ -226,12 +238,17 @@ class ViewHost:
             cluster=re.sub("/[0-9]+$", "", settings.audience) or str(settings.data.resolve()),
         )
 
+    async def _report_once(self, channel: Channel) -> Progress:
+        progress = self._describe_progress()
+        self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+        self._node.tracing.follow(self._stored.tracing)
+        return progress
+
     async def _report_progress(self, channel: Channel) -> None:
         while True:
             self._has_news.clear()
-            progress = self._describe_progress()
             async with asyncio.timeout(_SILENCE_SECONDS):
-                self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+                progress = await self._report_once(channel)
             self._channel, self._heard_at = channel, time.monotonic()
             self._is_connected.set()
             for replica in self._node.replicas.values():

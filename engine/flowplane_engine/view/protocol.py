@@ -12,8 +12,9 @@ MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
 WEBHOOKS_FILE: Final = "webhooks.json"
-EXPORTS_FILE: Final = "exports.json"
+EXPORTS_FILES: Final = "exports*.json"
 EVENTS_FILE: Final = "events/events.db"
+SOURCES_FILE: Final = "sources.json"
 MONITORS_FILE: Final = "monitors.json"
 EVENTS_ROUTE: Final = "POST events"
 SIGHTING_SECONDS: Final = 5.0
@@ -64,16 +65,25 @@ class Progress(msgspec.Struct, tag=True):
     spare_bytes: int
 
 
+class Tracing(msgspec.Struct, frozen=True):
+    """What nodes need to know of an export of traces. `cluster` is that of the view's settings."""
+
+    cluster: str
+    sampling: float
+
+
 class Stored(msgspec.Struct):
     """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log.
 
     Attributes:
         attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
+        tracing: None without an export of traces.
     """
 
     state: str = "starting"
     positions: dict[int, int] = {}
     attention: int | None = None
+    tracing: Tracing | None = None
 
 
 class Sightings(msgspec.Struct, tag=True):
