@@ -29,7 +29,8 @@ from embedded.processes import run
 from embedded.setup import CHECKOUT
 
 SOURCE = CHECKOUT / "engine"
-LOCK = CHECKOUT / "requirements" / "engine.txt"
+# With the extra: all releases share its files, and a release cannot be changed once someone wants a comparison.
+LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "conformance.txt")]
 PYTHON = Path(sys.executable).resolve()
 # These files make up half of a Python installation, and a node needs none of them.
 EXCLUDED = (
@@ -54,7 +55,7 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     """
     releases = cache / "engine"
     create_readable_folder(releases)
-    runtime = digest(LOCK.read_bytes(), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
+    runtime = digest(*(lock.read_bytes() for lock in LOCKS), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
     # Caches which wheel these sources produce: every embedded process needs it, and a build takes a second.
     built = releases / f".built-{digest(runtime.encode(), (version or '').encode(), *_read_sources())}"
     with file_lock(releases):
@@ -126,7 +127,7 @@ def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
 def _install_runtime(folder: Path) -> None:
     """Fill a folder with the locked packages, and the program that runs the engine on them."""
     print("Installing the engine's dependencies (half a minute the first time)", file=sys.stderr, flush=True)
-    _install(folder / "packages", "--require-hashes", "--requirement", LOCK)
+    _install(folder / "packages", "--require-hashes", *(f"--requirement={lock}" for lock in LOCKS))
     python = shlex.quote(str(PYTHON))
     # Root runs nodes as another user, who cannot reach a Python below root's home.
     if os.geteuid() == 0 and not all(parent.stat().st_mode & stat.S_IXOTH for parent in PYTHON.parents):

@@ -135,7 +135,8 @@ def source_files(*paths: str) -> list[str]:
 def test_wheel_has_one_package_with_every_file_of_the_product(wheel: Path) -> None:
     names = contents(wheel).keys()
     assert {name.partition("/")[0] for name in names} == {"flowplane", DIST_INFO}
-    engine = ("engine/flowplane_engine", "engine/pyproject.toml", "requirements/engine.txt", "LICENSE", "NOTICE")
+    engine = ("engine/flowplane_engine", "engine/pyproject.toml", "LICENSE", "NOTICE")
+    engine += ("requirements/engine.txt", "requirements/conformance.txt")
     assert {f"flowplane/{name}" for name in source_files(*PACKAGES, *engine, "charts", "manage.py")} - names == set()
 
 

@@ -21,6 +21,8 @@ from testbed.recipe import Recipe, read_recipe
 OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}
 # The console only shows these programs. Customers run them.
 OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
+# An extra, which a build argument adds.
+OPTIONAL[CHECKOUT / "engine/flowplane_engine/view/monitors/comparison"] = {"r4pm"}
 
 both = pytest.mark.parametrize(
     "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]
@@ -79,6 +81,14 @@ def test_every_import_is_in_the_image(containerfile: Path) -> None:
     sources = [source for source, _ in assembly.list_files(recipe) if source.suffix == ".py"]
     missing = {source: list_imports(source) - available - OPTIONAL.get(source.parent, set()) for source in sources}
     assert {source: names for source, names in missing.items() if names} == {}
+
+
+def test_a_build_argument_adds_the_engines_extra(tmp_path: Path) -> None:
+    chosen = tmp_path / "Containerfile"
+    chosen.write_text(engine_image.CONTAINERFILE.read_text().replace("ARG EXTRA=none", "ARG EXTRA=conformance"))
+    recipe = read_recipe(chosen)
+    assert {lock.name for lock in recipe.locks.values()} == {"engine.txt", "conformance.txt"}
+    assert set(map(str, recipe.locks)) <= set(recipe.image.variables["PYTHONPATH"].split(":"))
 
 
 @both
