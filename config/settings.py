@@ -258,6 +258,8 @@ SPECTACULAR_SETTINGS = {
     },
 }
 DATA_UPLOAD_MAX_MEMORY_SIZE = 1_000_000
+# A monitor's model is workflow state. Django drops a file that is too large for memory, instead of writing it to disk.
+FILE_UPLOAD_HANDLERS = ["django.core.files.uploadhandler.MemoryFileUploadHandler"]
 
 # --- Engines ---------------------------------------------------------------------------------------------------------
 HOME_DIR = Path(env.text("HOME"))
@@ -275,6 +277,7 @@ CA_CERT_FILE = Path(env.text("CA_CERT_FILE"))
 CA_KEY_FILE = Path(env.text("CA_KEY_FILE"))
 ENGINE_USER = env.text("ENGINE_USER", "")
 ENGINE_PORTS = env.port_range("ENGINE_PORTS", "26500-26999")
+ENGINE_PRIVATE_NETWORKS = env.networks("ENGINE_PRIVATE_NETWORKS")
 ENGINE_MEMORY_MIB = env.optional_number("ENGINE_MEMORY_MB")
 # Each Kubernetes region has a kubeconfig and chart values, in files named after its slug. Without a kubeconfig folder,
 # Flowplane runs inside the only such region and uses its pod's service account.
@@ -324,6 +327,8 @@ METRICS_TOKEN = env.text("METRICS_TOKEN", "")
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")
 LOG_REQUESTS = env.flag("LOG_REQUESTS", "off")
+TRACES_URL = env.web_address("TRACES_URL") if env.text("TRACES_URL", "") else ""
+TRACES_PERCENT = env.percent("TRACES_PERCENT", 100)
 LOGGING = {
     "version": 1,
     "disable_existing_loggers": False,
