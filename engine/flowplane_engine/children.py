@@ -14,6 +14,12 @@ if TYPE_CHECKING:
 _PR_SET_PDEATHSIG: Final = 1
 
 
+def python_command(module: str) -> list[str]:
+    """Return the command that runs a module with this process's flags, which decide which packages it finds."""
+    flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
+    return [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", module]
+
+
 def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM) -> Callable[[], None] | None:
     """Return a `preexec_fn` that makes the child exit whenever this process exits."""
     if not sys.platform.startswith("linux"):

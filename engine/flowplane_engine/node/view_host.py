@@ -11,7 +11,6 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 import time
 from contextlib import suppress
 from http import HTTPStatus
@@ -19,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.children import exit_with_parent
+from flowplane_engine.children import exit_with_parent, python_command
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.layout import VIEW_NODE
@@ -196,11 +195,9 @@ class ViewHost:
                 await asyncio.to_thread(process.wait)
 
     def _launch(self, connection: socket.socket) -> subprocess.Popen[bytes]:
-        # These decide which packages it finds, so it needs the node's.
-        flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
         settings = msgspec.json.encode(self._describe_settings()).decode()
         return subprocess.Popen(
-            [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, settings],
+            [*python_command(protocol.MODULE), settings],
             stdin=connection.fileno(),
             # Ctrl-C is for the node.
             process_group=0,

@@ -8,6 +8,7 @@ from flowplane_engine.view.alerts.alerts import Alerts
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
+from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.stalls.finder import StallFinder
@@ -40,6 +41,7 @@ class View:
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
+        self.comparisons = Comparisons(settings)
         self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
 
     def find_stalls(self, now: int | None) -> list[Stall]:

@@ -93,6 +93,7 @@ def _delete_monitor(request: ViewRequest) -> Json:
     request.read_body(Input)
     monitor = find_tracker(request).monitor
     with writing("monitors"):
+        request.view.comparisons.put(monitor.id, None)
         request.view.monitors.delete(monitor.id)
     return {}
 

@@ -16,6 +16,7 @@ from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.api import (
     alerts,
     cases,
+    comparison,
     diagram,
     exports,
     instance,
@@ -52,6 +53,7 @@ ROUTES: Final[Routes] = {
     **exports.ROUTES,
     **monitors.ROUTES,
     **cases.ROUTES,
+    **comparison.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
