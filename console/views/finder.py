@@ -37,9 +37,10 @@ _VIEW_PAGES = (
     ("Messages", "view_messages"),
     ("Timers", "view_timers"),
     ("Received events", "view_received_events"),
+    ("Kafka sources", "view_sources"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
-    ("Export to a search server", "view_exports"),
+    ("Exports: search, events, traces", "view_exports"),
 )
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 

@@ -1,4 +1,4 @@
-"""The certificates of authorities that tenants paste."""
+"""The certificate authority that a tenant names for a server."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import ssl
 
 
 def clean_certificate(text: str) -> str:
-    """Return PEM text without indentation. It may be empty. Raises `ValueError`."""
-    text = "\n".join(line.strip() for line in text.strip().splitlines())
+    """Return PEM text without the indentation that pasting adds. It may be empty. Raises `ValueError`."""
+    cleaned = "\n".join(line.strip() for line in text.strip().splitlines())
     try:
-        if text:
-            ssl.create_default_context(cadata=text)
+        if cleaned:
+            ssl.create_default_context(cadata=cleaned)
     except (ssl.SSLError, TypeError, ValueError):
         raise ValueError("The CA certificate must be PEM text, from BEGIN CERTIFICATE to END CERTIFICATE.") from None
-    return text
+    return cleaned
