@@ -26,7 +26,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
 .PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
-.PHONY: bench-product bench-queue bench-engine bench-view bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
+.PHONY: bench-product bench-queue bench-engine bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
@@ -183,6 +183,9 @@ bench-engine: setup-development ## Measure the engine against its targets (Java 
 
 bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
 	@$(BIN)/python -m bench.view $(ARGS)
+
+bench-events: setup-development ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
+	@$(BIN)/python -m bench.events $(ARGS)
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
 	@$(BIN)/python -m bench.billing $(N)

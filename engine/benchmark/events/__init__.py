@@ -1,0 +1,1 @@
+"""Measures outside events and traces: `python -m benchmark.events`."""

@@ -1,0 +1,122 @@
+"""Sends events to a node with a monitor, and then asks for their graph."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http import HTTPStatus
+from http.client import HTTPSConnection
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.view.protocol import EVENTS_FILE
+
+from benchmark.events.baselines import compute_edges, time_bare_inserts
+from benchmark.events.orders import MONITOR, make_bodies
+from benchmark.figures import Figure
+from benchmark.processes import cpu_seconds, memory_mb
+from benchmark.running_node import RunningNode
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+BATCH_SIZE = 100
+SENDERS = 8
+SINGLE_SENDERS = 32
+REPEATS = 5
+# Retention must delete nothing, or the graph would be that of fewer events.
+_VIEW_DISK_MB = 8192
+
+
+class _Client:
+    """One connection to a node's view."""
+
+    def __init__(self, node: RunningNode) -> None:
+        self._headers = {"authorization": f"Bearer {(node.folder / 'token').read_text()}"}
+        context = ssl.create_default_context(cafile=node.folder / "tls.crt")
+        self._connection = HTTPSConnection(node.address, context=context, timeout=60)
+
+    def ask(self, path: str, body: bytes | None = None) -> Any:
+        self._connection.request("POST" if body else "GET", f"/view/v1/{path}", body, self._headers)
+        response = self._connection.getresponse()
+        content = response.read()
+        if response.status != HTTPStatus.OK:
+            raise RuntimeError(f"{path} has failed: {content!r}")
+        return json.loads(content)
+
+    def close(self) -> None:
+        self._connection.close()
+
+
+def measure_intake(program: list[str], folder: Path, event_count: int) -> list[Figure]:
+    """Measure the rate of events, and the time of their graph, each beside bare SQLite."""
+    now = time.time_ns() // 1_000_000
+    bodies = make_bodies(event_count, BATCH_SIZE, now, seed=1)
+    bare_rate = event_count / time_bare_inserts(bodies, folder / "bare.db")
+    with RunningNode([*program, "--view-disk", str(_VIEW_DISK_MB)], folder / "node") as node:
+        with closing(_Client(node)) as client:
+            client.ask("monitors", json.dumps(MONITOR).encode())
+        node_seconds, view_seconds = node.cpu_seconds(), cpu_seconds(node.list_view())
+        rate = event_count / _time_intake(node, bodies, SENDERS)
+        node_seconds, view_seconds = node.cpu_seconds() - node_seconds, cpu_seconds(node.list_view()) - view_seconds
+        megabytes = memory_mb(node.list_view())
+        # The graph then comes from the file alone, and shows that no event was lost.
+        node.kill()
+        node.start()
+        graph = _measure_graph(node, event_count)
+        singles = make_bodies(max(event_count // 100, SINGLE_SENDERS), 1, now, seed=2)
+        single_rate = len(singles) / _time_intake(node, singles, SINGLE_SENDERS)
+    method = (
+        f"{event_count:,} events in batches of {BATCH_SIZE} from {SENDERS} senders, until a monitor has counted all; "
+        f"bare SQLite {bare_rate:,.0f}/s. CPU for an event: view {view_seconds / event_count * 1e6:.0f} µs, node "
+        f"{node_seconds / event_count * 1e6:.0f} µs; the view has {megabytes:.0f} MB. One event in each request, from "
+        f"{SINGLE_SENDERS} senders: {single_rate:,.0f}/s"
+    )
+    return [Figure("events taken, stored and counted", rate, 5000, "/s", method, is_at_most=False), graph]
+
+
+def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
+    """Return the seconds from the first request until the monitor has a step for each event."""
+    unsent = iter(bodies)
+
+    def send(_: int) -> int:
+        with closing(_Client(node)) as sender:
+            return sum(sender.ask("events", body)["accepted_count"] for body in unsent)
+
+    step_count = _wait_for_monitor(node)
+    started_at = time.perf_counter()
+    with ThreadPoolExecutor(senders) as pool:
+        accepted_count = sum(pool.map(send, range(senders)))
+    if _wait_for_monitor(node) - step_count != accepted_count:
+        raise RuntimeError("The monitor has not counted each event once.")
+    return time.perf_counter() - started_at
+
+
+def _wait_for_monitor(node: RunningNode) -> int:
+    with closing(_Client(node)) as client:
+        while not (graph := client.ask("monitors/orders/graph"))["progress"]["is_caught_up"]:
+            time.sleep(0.2)
+        return int(graph["step_count"])
+
+
+def _measure_graph(node: RunningNode, event_count: int) -> Figure:
+    seconds = []
+    with closing(_Client(node)) as client:
+        # This waits for the view's start.
+        client.ask("event-types")
+        for _ in range(REPEATS):
+            started_at = time.perf_counter()
+            graph = client.ask("monitors/orders/graph")
+            seconds.append(time.perf_counter() - started_at)
+    file = node.folder / "data" / EVENTS_FILE
+    edges, scratch_seconds = compute_edges(file)
+    if graph["step_count"] != event_count or edges != {(e["source"], e["target"]): e["count"] for e in graph["edges"]}:
+        raise RuntimeError("The monitor's graph differs from the one that was computed from scratch.")
+    method = (
+        f"through the API after a restart, the slowest of {REPEATS}; {graph['case_count']:,} cases, "
+        f"{len(edges)} edges. SQL computes the same edges from scratch in {scratch_seconds:.2f} s. "
+        f"The file has {file.stat().st_size / 1e6:,.0f} MB"
+    )
+    return Figure(f"graph of {event_count:,} events", max(seconds), 2, "s", method)
