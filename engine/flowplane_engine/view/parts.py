@@ -13,6 +13,7 @@ from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.store.database import transaction
 
 if TYPE_CHECKING:
     import sqlite3
@@ -43,6 +44,12 @@ class View:
         self.exports = Exports(database, self.follower, settings)
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
         self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
+
+    def delete_cases(self, before: int) -> bool:
+        """Delete some of each monitor's cases that got no step from this time on. Return whether there were any."""
+        trackers = self.monitors.open().read_all().values() if self.monitors.definitions else ()
+        with transaction(self.events.database):
+            return sum(tracker.cases.delete_some(before) for tracker in trackers) > 0
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
@@ -10,7 +11,7 @@ from flowplane_engine.view.times import DAY
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.view.events.store import EventStore
 
@@ -19,8 +20,10 @@ EVENTS_MS: Final = 30 * DAY
 _MIN_BYTES: Final = 16 * 1024 * 1024
 # More than a commit adds, so that deleting catches up with a flood.
 _AT_ONCE: Final = 2000
+_SLICES: Final = 50
 _MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 _OLDEST: Final = f"SELECT number, received_at, length(content) FROM events ORDER BY number LIMIT {_AT_ONCE}"
+_OLDEST_ARRIVAL: Final = "SELECT received_at FROM events ORDER BY number LIMIT 1"
 _UNCOUNT_TYPES: Final = """
 UPDATE event_types SET count = count - deleted
 FROM (SELECT source, type, count(*) AS deleted FROM events NOT INDEXED WHERE number <= ? GROUP BY 1, 2) AS old
@@ -41,30 +44,45 @@ def share_disk(max_bytes: int, room_bytes: int, view_bytes: int, events_bytes: i
     return budget - min(events_bytes, budget // 2), for_events
 
 
-def delete_events(store: EventStore, max_bytes: int, now: int) -> Iterator[None]:
-    """Delete events until none is too old and the file is this small. Yields between transactions."""
+def delete_events(store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], bool]) -> Iterator[None]:
+    """Delete the oldest events and cases until none is too old and the file is this small. Yields between steps.
+
+    `delete_cases` deletes some of the cases that got no step from a time on, and returns whether there were any.
+    """
     if not store.exists:
         return
+    while _delete_oldest(store, now - EVENTS_MS, math.inf):
+        yield
+    while (excess_bytes := store.used_bytes - max_bytes) > 0:
+        (oldest,) = store.database.execute(_OLDEST_ARRIVAL).fetchone() or (now + 1,)
+        # A short time at once, because the cases of the engine's records may fill the file between a few events.
+        before = oldest + 1 + max(now - oldest, 0) // _SLICES
+        if not delete_cases(oldest) and not _delete_oldest(store, before, excess_bytes):
+            break
+        yield
+    while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES:
+        # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
+        store.database.executescript("PRAGMA incremental_vacuum(1000); PRAGMA wal_checkpoint(TRUNCATE);")
+        yield
+
+
+def _delete_oldest(store: EventStore, before: int, excess_bytes: float) -> bool:
     database = store.database
-    while number := _find_last_to_delete(database, measure_bytes(database)[0] - max_bytes, now - EVENTS_MS):
+    if number := _find_last_to_delete(database, before, excess_bytes):
         with transaction(database):
             for delete_dependents in store.before_deletion:
                 delete_dependents(number)
             database.execute(_UNCOUNT_TYPES, (number,))
             database.execute("DELETE FROM event_types WHERE count <= 0")
             database.execute("DELETE FROM events WHERE number <= ?", (number,))
-        yield
-    while measure_bytes(database)[1] > _MAX_UNUSED_BYTES:
-        # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
-        database.executescript("PRAGMA incremental_vacuum(1000); PRAGMA wal_checkpoint(TRUNCATE);")
-        yield
+    return bool(number)
 
 
-def _find_last_to_delete(database: sqlite3.Connection, excess_bytes: int, before: int) -> int:
+def _find_last_to_delete(database: sqlite3.Connection, before: int, excess_bytes: float) -> int:
     last = 0
     with closing(database.execute(_OLDEST)) as rows:
         for number, received_at, size in rows:
-            if excess_bytes <= 0 and received_at >= before:
+            if excess_bytes <= 0 or received_at >= before:
                 break
             # Deleting it frees up to this much, with its columns, its index entries and the monitors' rows.
             last, excess_bytes = number, excess_bytes - 3 * size

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -42,7 +41,6 @@ class EventStore:
         self._follower = follower
         self._data = Path(settings.data)
         self._database: sqlite3.Connection | None = None
-        self._has_grown = asyncio.Event()
         self._is_of_later_release = False
         if (self._data / EVENTS_FILE).exists():
             try:
@@ -93,12 +91,4 @@ class EventStore:
         added = max(database.executemany(_ADD, rows).rowcount, 0)
         if added:
             database.execute(_COUNT_TYPES, (last_number,))
-            # Those who wait run after the commit, because a transaction awaits nothing.
-            self._has_grown.set()
         return added
-
-    async def wait_for_more(self, number: int) -> None:
-        """Return when an event with a higher number is stored."""
-        while self.last_number <= number:
-            self._has_grown.clear()
-            await self._has_grown.wait()

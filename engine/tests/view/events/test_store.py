@@ -9,7 +9,10 @@ import pytest
 from flowplane_engine.view.api import service
 from flowplane_engine.view.events.file import EventsDamaged
 from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.monitors.cases import Step
+from flowplane_engine.view.monitors.names import Activity
 from flowplane_engine.view.protocol import EVENTS_FILE, ViewSettings
+from flowplane_engine.view.store.database import transaction
 from tests.view.events.sending import counts_of, deliver, event, to_question
 from tests.view.scenario import ViewScenario
 
@@ -32,6 +35,10 @@ def add(scenario, body):
     return counts_of(json.loads(response.body))
 
 
+def trim(scenario, max_bytes):
+    list(delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.delete_cases))
+
+
 def ids(scenario, **parameters):
     return [item["id"] for item in scenario.ask("events", **parameters)["items"]]
 
@@ -43,7 +50,7 @@ def types(scenario):
 def test_a_cluster_without_events_has_no_file(scenario, tmp_path):
     assert (ids(scenario), types(scenario), add(scenario, [])) == ([], [], (0, 0))
     assert deliver(scenario, [event(1), {}]).detail.endswith("Nothing was stored.")
-    assert list(delete_events(scenario.view.events, 0, scenario.now)) == []
+    trim(scenario, 0)
     assert list(tmp_path.iterdir()) == []
 
 
@@ -118,7 +125,7 @@ def test_events_are_deleted_30_days_after_their_arrival(scenario):
     scenario.wait(29 * DAY_SECONDS)
     add(scenario, event(3, time="2001-01-01T00:00:00Z"))
     for kept in (["3", "2", "1"], ["3"]):
-        list(delete_events(store, 2**40, scenario.now))
+        trim(scenario, 2**40)
         assert ids(scenario) == kept
         scenario.wait(2 * DAY_SECONDS)
     assert (deleted, types(scenario)) == ([(2, True)], [("shop", "order.placed", 1)])
@@ -127,13 +134,30 @@ def test_events_are_deleted_30_days_after_their_arrival(scenario):
 def test_a_full_file_loses_its_oldest_events_and_gives_the_space_back(scenario, tmp_path):
     store = scenario.view.events
     add(scenario, [event(number, data="x" * 20_000) for number in range(600)])
-    list(delete_events(store, 2 * MEGABYTE, scenario.now))
+    trim(scenario, 2 * MEGABYTE)
     kept = ids(scenario, limit=1000)
     assert (kept[0], 80 < len(kept) < 105) == ("599", True)
     assert sum(file.stat().st_size for file in (tmp_path / "events").iterdir()) < 7 * MEGABYTE
-    list(delete_events(store, 0, scenario.now))
+    trim(scenario, 0)
     add(scenario, event(0))
     assert store.last_number == 601
+
+
+def test_cases_that_fill_the_file_go_by_their_age_and_spare_later_events(scenario):
+    scenario.request("monitors", method="POST", body={"name": "Orders", "event_types": ["*"]})
+    store, cases = scenario.view.events, scenario.view.monitors.find("orders").cases
+    for day in range(3):
+        add(scenario, event(day))
+        scenario.wait(DAY_SECONDS // 2)
+        # As the engine's records give them: without any event.
+        task = Activity("order/pay", "Pay", "serviceTask")
+        with transaction(store.database):
+            cases.change([Step(f"{day}-{it}", 0, 0, it, task, "order", scenario.now, it) for it in range(1000)])
+        scenario.wait(DAY_SECONDS // 2)
+    trim(scenario, store.used_bytes - 20_000)
+    assert (ids(scenario), scenario.ask("monitors/orders")["case_count"]) == (["2", "1"], 2000)
+    trim(scenario, 0)
+    assert (ids(scenario), scenario.ask("monitors/orders")["case_count"]) == ([], 0)
 
 
 @pytest.mark.parametrize(
