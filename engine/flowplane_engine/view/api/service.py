@@ -16,6 +16,7 @@ from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.api import (
     alerts,
     cases,
+    comparison,
     diagram,
     events,
     exports,
@@ -56,6 +57,7 @@ ROUTES: Final[Routes] = {
     **exports.ROUTES,
     **monitors.ROUTES,
     **cases.ROUTES,
+    **comparison.ROUTES,
     **sources.ROUTES,
 }
 # The view reads no log and answers nobody else meanwhile.
