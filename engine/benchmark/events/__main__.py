@@ -8,9 +8,14 @@ import sys
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
 from benchmark.events.intake import measure_intake
+from benchmark.events.tracing import measure_tracing
 from benchmark.figures import Figure, table
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 def main() -> None:
@@ -23,7 +28,10 @@ def main() -> None:
     if options.events < 1:
         parser.error("--events must be at least 1.")
     program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
-    parts = {"intake": partial(measure_intake, event_count=options.events)}
+    parts: dict[str, Callable[[list[str], Path], list[Figure]]] = {
+        "intake": partial(measure_intake, event_count=options.events),
+        "tracing": measure_tracing,
+    }
     load = os.getloadavg()[0]
     figures: list[Figure] = []
     for part in [options.only] if options.only else parts:

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import json
-import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from http import HTTPStatus
-from http.client import HTTPSConnection
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from flowplane_engine.view.protocol import EVENTS_FILE
 
 from benchmark.events.baselines import compute_edges, time_bare_inserts
+from benchmark.events.client import ViewClient
 from benchmark.events.orders import MONITOR, make_bodies
 from benchmark.figures import Figure
 from benchmark.processes import cpu_seconds, memory_mb
@@ -30,33 +28,13 @@ REPEATS = 5
 _VIEW_DISK_MB = 8192
 
 
-class _Client:
-    """One connection to a node's view."""
-
-    def __init__(self, node: RunningNode) -> None:
-        self._headers = {"authorization": f"Bearer {(node.folder / 'token').read_text()}"}
-        context = ssl.create_default_context(cafile=node.folder / "tls.crt")
-        self._connection = HTTPSConnection(node.address, context=context, timeout=60)
-
-    def ask(self, path: str, body: bytes | None = None) -> Any:
-        self._connection.request("POST" if body else "GET", f"/view/v1/{path}", body, self._headers)
-        response = self._connection.getresponse()
-        content = response.read()
-        if response.status != HTTPStatus.OK:
-            raise RuntimeError(f"{path} has failed: {content!r}")
-        return json.loads(content)
-
-    def close(self) -> None:
-        self._connection.close()
-
-
 def measure_intake(program: list[str], folder: Path, event_count: int) -> list[Figure]:
     """Measure the rate of events, and the time of their graph, each beside bare SQLite."""
     now = time.time_ns() // 1_000_000
     bodies = make_bodies(event_count, BATCH_SIZE, now, seed=1)
     bare_rate = event_count / time_bare_inserts(bodies, folder / "bare.db")
     with RunningNode([*program, "--view-disk", str(_VIEW_DISK_MB)], folder / "node") as node:
-        with closing(_Client(node)) as client:
+        with closing(ViewClient(node)) as client:
             client.ask("monitors", json.dumps(MONITOR).encode())
         node_seconds, view_seconds = node.cpu_seconds(), cpu_seconds(node.list_view())
         rate = event_count / _time_intake(node, bodies, SENDERS)
@@ -82,7 +60,7 @@ def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
     unsent = iter(bodies)
 
     def send(_: int) -> int:
-        with closing(_Client(node)) as sender:
+        with closing(ViewClient(node)) as sender:
             return sum(sender.ask("events", body)["accepted_count"] for body in unsent)
 
     step_count = _wait_for_monitor(node)
@@ -95,7 +73,7 @@ def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
 
 
 def _wait_for_monitor(node: RunningNode) -> int:
-    with closing(_Client(node)) as client:
+    with closing(ViewClient(node)) as client:
         while not (graph := client.ask("monitors/orders/graph"))["progress"]["is_caught_up"]:
             time.sleep(0.2)
         return int(graph["step_count"])
@@ -103,7 +81,7 @@ def _wait_for_monitor(node: RunningNode) -> int:
 
 def _measure_graph(node: RunningNode, event_count: int) -> Figure:
     seconds = []
-    with closing(_Client(node)) as client:
+    with closing(ViewClient(node)) as client:
         # This waits for the view's start.
         client.ask("event-types")
         for _ in range(REPEATS):

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import json
-import ssl
 import statistics
 import subprocess
 import time
 from contextlib import closing, contextmanager, nullcontext
-from http import HTTPStatus
-from http.client import HTTPSConnection
 from importlib.resources import files
 from typing import TYPE_CHECKING, Any
 
+from benchmark.events.client import ViewClient
 from benchmark.figures import Figure
 from benchmark.measuring import run_round, workers
 from benchmark.models import ORDER, model
@@ -56,19 +54,19 @@ def _run(node: RunningNode) -> tuple[Run, float]:
     """Return a round, and the view's CPU for an order until it has sent all spans."""
     before = cpu_seconds(node.list_view())
     run = run_round(node, *COST_LOAD)
-    while any(it["pending_count"] and not it["error"] for it in _ask(node, "GET", "exports")["items"]):
+    while any(it["pending_count"] and not it["error"] for it in _ask(node, "exports")["items"]):
         time.sleep(_POLL_SECONDS)
     return run, (cpu_seconds(node.list_view()) - before) * 1000 / (run.rate * ROUND_SECONDS)
 
 
 @contextmanager
 def _tracing(node: RunningNode, url: str) -> Iterator[None]:
-    _ask(node, "POST", "exports", {"kind": "traces", "sampling": SAMPLING, "destination": {"url": url}})
+    _ask(node, "exports", json.dumps({"kind": "traces", "sampling": SAMPLING, "destination": {"url": url}}).encode())
     yield
-    (export,) = _ask(node, "GET", "exports")["items"]
+    (export,) = _ask(node, "exports")["items"]
     if export["error"] or not export["sent_count"]:
         raise RuntimeError(f"The collector has not got the spans: {export}")
-    _ask(node, "DELETE", f"exports/{export['id']}")
+    _ask(node, f"exports/{export['id']}", method="DELETE")
 
 
 @contextmanager
@@ -83,12 +81,6 @@ def _collector() -> Iterator[str]:
             process.kill()
 
 
-def _ask(node: RunningNode, method: str, path: str, body: dict[str, Any] | None = None) -> Any:
-    trust = ssl.create_default_context(cafile=node.folder / "tls.crt")
-    headers = {"authorization": f"Bearer {(node.folder / 'token').read_text()}"}
-    with closing(HTTPSConnection(node.address, context=trust)) as connection:
-        connection.request(method, f"/view/v1/{path}", body and json.dumps(body), headers)
-        response = connection.getresponse()
-        if response.status != HTTPStatus.OK:
-            raise RuntimeError(f"The view has refused {method} {path}: {response.read()!r}")
-        return json.load(response)
+def _ask(node: RunningNode, path: str, body: bytes | None = None, method: str = "") -> Any:
+    with closing(ViewClient(node)) as client:
+        return client.ask(path, body, method)
