@@ -104,6 +104,7 @@ class ViewProcess:
             room = follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
             for_view, for_events = share_disk(self._settings.max_bytes, room, used_bytes, view.events.used_bytes)
             await _run_in_steps(retention.make_room(self._database, for_view, now))
+            await _run_in_steps(view.monitors.make_room(for_events))
             await _run_in_steps(delete_events(view.events, for_events, now))
             rounds += 1
 

@@ -84,6 +84,9 @@ def _read_monitor(request: ViewRequest, default_id: str, created_at: int) -> Mon
 
 
 def _store(request: ViewRequest, monitor: Monitor) -> Json:
+    if not request.view.events.has_room:
+        detail = "The cluster's disk is too full for a monitor. Nothing was changed. Enlarge the disk."
+        raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
     with writing("monitors"):
         request.view.monitors.put(monitor)
     return _describe(request, monitor.id)

@@ -6,15 +6,16 @@ import asyncio
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
-from urllib.parse import quote
 
 from flowplane_engine.view.events.file import LaterFormat
+from flowplane_engine.view.exports.events.origin import name_own_sources
 from flowplane_engine.view.monitors.definition import Monitor
 from flowplane_engine.view.protocol import MONITORS_FILE
 from flowplane_engine.view.secret_files import read_entries, write_entries
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Iterator
 
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.follower import Follower
@@ -53,7 +54,7 @@ class Monitors:
         stalls: StallFinder,
         settings: ViewSettings,
     ) -> None:
-        self._around = Surroundings(database, follower, events, stalls, _name_own_source(settings.cluster))
+        self._around = Surroundings(database, follower, events, stalls, name_own_sources(settings))
         self._file = Path(settings.data) / MONITORS_FILE
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
@@ -95,6 +96,11 @@ class Monitors:
         judged = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_judged}
         return [monitor_id for monitor_id in self.definitions if monitor_id not in judged]
 
+    def make_room(self, max_bytes: int) -> Iterator[None]:
+        """Delete old cases while the file of events is larger than this. Yields between transactions."""
+        if self._trackers:
+            yield from self._trackers.make_room(max_bytes)
+
     async def run(self) -> None:
         """Run until this is cancelled."""
         await self._is_open.wait()
@@ -108,11 +114,6 @@ class Monitors:
         write_entries(self._file, monitors)
         self.definitions = definitions
         trackers.follow(monitors)
-
-
-def _name_own_source(cluster: str) -> str:
-    """An engine without an audience is known by its folder, so its events name their export instead."""
-    return f"/flowplane/clusters/{'ex_' if cluster.startswith('/') else quote(cluster, safe='') + '/'}"
 
 
 def _has_positions(database: sqlite3.Connection) -> bool:

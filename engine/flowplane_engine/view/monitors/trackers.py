@@ -5,24 +5,28 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.events.retention import EVENTS_MS
 from flowplane_engine.view.monitors.cases import Cases
 from flowplane_engine.view.monitors.changes import Changes
 from flowplane_engine.view.monitors.tables import create_tables
 from flowplane_engine.view.monitors.tracker import Tracker
 from flowplane_engine.view.store.database import transaction
-from flowplane_engine.view.times import DAY, MINUTE
+from flowplane_engine.view.times import MINUTE
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from flowplane_engine.view.monitors.definition import Monitor
     from flowplane_engine.view.monitors.monitors import Surroundings
 
 # What arrives in this time is stored in one transaction.
 _IDLE_SECONDS: Final = 0.25
-_KEPT_MS: Final = 30 * DAY
 _DELETION_MS: Final = 10 * MINUTE
 _END_OF_TIME: Final = 2**63 - 1
+# The time just after a monitor's 200 oldest cases.
+_AFTER_OLDEST: Final = """
+SELECT max(changed_at) + 1 FROM (
+    SELECT changed_at FROM monitor_cases WHERE monitor = ? ORDER BY changed_at LIMIT 200)"""
 
 
 class Trackers:
@@ -71,12 +75,30 @@ class Trackers:
         """Take one step of deleting, and return whether another is needed."""
         now = self._around.follower.progress.now
         if not 0 <= now - self._planned_at < _DELETION_MS:
-            self._plan_deletion(now - _KEPT_MS)
+            self._plan_deletion(now - EVENTS_MS)
             self._planned_at = now
         if self._deletions:
             with transaction(self._database):
                 self._delete_some(next(iter(self._deletions)))
         return bool(self._deletions)
+
+    def make_room(self, max_bytes: int) -> Iterator[None]:
+        """Delete the cases that are older than all events, until the file is this small. Yields between transactions.
+
+        Otherwise the cases of a busy engine would drive out every event.
+        """
+        execute = self._database.execute
+        while self._around.events.used_bytes > max_bytes:
+            times = [execute(_AFTER_OLDEST, (it.number,)).fetchone()[0] for it in self._trackers.values()]
+            if not any(times):
+                return
+            first_event = execute("SELECT received_at FROM events ORDER BY number LIMIT 1").fetchone() or ()
+            before = min(filter(None, (*times, *first_event)))
+            with transaction(self._database):
+                have_deleted = [it.cases.delete_some(before) for it in self._trackers.values()]
+            if not any(have_deleted):
+                return
+            yield
 
     def _assign_numbers(self, selections: list[str]) -> list[int]:
         database, marks = self._database, ", ".join("?" * len(selections))

@@ -3,20 +3,21 @@
 import json
 from itertools import count
 
-from flowplane_engine.view.events.cloudevents import read_events
+from flowplane_engine.view.events.cloudevents import MAX_BATCH_EVENTS
 from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.store.database import clear_tables, transaction
+from flowplane_engine.view.store.database import clear_tables
 from flowplane_engine.view.store.projection import Projection
 from flowplane_engine.view.times import to_datetime
+from tests.view.events.sending import deliver, event
 from tests.view.scenario import ViewScenario
 
 
 class MonitorScenario(ViewScenario):
     """The monitor is called "orders"."""
 
-    def __init__(self, folder, *files):
-        super().__init__(*files, settings=ViewSettings(str(folder), cluster="cl_1"))
+    def __init__(self, folder, *files, cluster="cl_1"):
+        super().__init__(*files, settings=ViewSettings(str(folder), cluster=cluster))
         self._ids = count()
 
     def change(self, method="POST", path="monitors", **body):
@@ -30,15 +31,13 @@ class MonitorScenario(ViewScenario):
     def event(self, key, event_type, ago=0, source="shop", **members):
         """Return an event that happened this many seconds ago."""
         time = to_datetime(self.now - int(ago * 1000)).isoformat()
-        attributes = {"specversion": "1.0", "id": str(next(self._ids)), "source": source, "type": event_type}
-        return {**attributes, "time": time, **({} if key is None else {"subject": str(key)}), **members}
+        members |= {} if key is None else {"subject": str(key)}
+        return event(next(self._ids), event_type, source, time=time, **members)
 
     def send(self, *events):
-        self.view.follower.progress.now = self.now
-        with transaction(self.view.events.database):
-            for event in events:
-                content = json.dumps(event).encode()
-                self.view.events.add(read_events(content, "application/cloudevents+json", {}, self.now))
+        for first in range(0, len(events), MAX_BATCH_EVENTS):
+            response = deliver(self, events[first : first + MAX_BATCH_EVENTS])
+            assert response.status == 200, response.detail
 
     def send_cases(self, keys, *types, ago, gap=10):
         """Send a case for each key, which began this many seconds ago."""

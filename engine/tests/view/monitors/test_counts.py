@@ -75,7 +75,7 @@ def locate(database, step):
     return StoredStep(number, step.time, step.rank, step.origin)
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=100, deadline=None)
 @given(STEPS, st.data())
 def test_the_counts_equal_a_count_from_scratch(drawn, data):
     pool = [

@@ -58,6 +58,9 @@ def test_limits_and_a_full_disk_are_explained(scenario, tmp_path):
     (tmp_path / "monitors.new").mkdir()
     assert "cannot be stored" in refusal(scenario, name="New", event_types=["*"])[1]
     (tmp_path / "monitors.new").rmdir()
+    scenario.view.follower.progress.spare_bytes = 0
+    assert refusal(scenario, name="New", event_types=["*"])[0] == 507
+    scenario.view.follower.progress.spare_bytes = 2**40
     for number in range(MAX_MONITORS - 1):
         scenario.define(name=str(number))
     assert "at most 20" in refusal(scenario, name="New", event_types=["*"])[1]

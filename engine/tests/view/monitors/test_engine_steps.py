@@ -113,3 +113,15 @@ def test_a_restore_takes_back_only_the_steps_that_will_be_taken_again(scenario):
     complete(scenario, "pack", "ship")
     assert start_order(scenario, "new") == undone
     assert [scenario.path(key) for key in (17, "undone", "new")] == [PATH, PATH[:1], PATH[:1]]
+
+
+def test_a_full_file_loses_the_cases_that_are_older_than_its_events(scenario):
+    start_order(scenario, "old")
+    scenario.wait(10)
+    scenario.send_cases(["with event"], "placed", ago=0)
+    start_order(scenario, "new")
+    scenario.catch_up()
+    list(scenario.view.monitors.make_room(2**30))
+    assert len(scenario.case_keys()) == 3
+    list(scenario.view.monitors.make_room(0))
+    assert scenario.case_keys() == ["new", "with event"]

@@ -1,9 +1,11 @@
 """The process that a monitor discovers in outside events."""
 
 import pytest
+from flowplane_engine.view.events.retention import EVENTS_MS, delete_events
+from flowplane_engine.view.exports.events.origin import name_source
 from flowplane_engine.view.monitors.cases import MAX_STEPS
 from flowplane_engine.view.monitors.names import MAX_ACTIVITIES, MAX_SYSTEMS
-from flowplane_engine.view.store.database import transaction
+from flowplane_engine.view.protocol import ViewSettings
 from tests.view.monitors.scenario import MonitorScenario
 
 DAY = 86_400
@@ -89,7 +91,6 @@ def test_a_key_is_one_whether_it_is_a_number_or_a_text(tmp_path):
         ({"event_types": ["*.paid", "shopXplaced"]}, ["2", "3"]),
         ({"event_types": [], "event_sources": ["/a?b=[1]"]}, ["1"]),
         ({"event_types": ["shop.*"], "event_sources": ["/a*"], "event_key": "OrderId"}, ["7"]),
-        ({"event_types": ["shop.*"], "includes_own_events": True}, ["1", "2", "4"]),
     ],
 )
 def test_a_new_monitor_takes_the_earlier_events_that_match(tmp_path, definition, keys):
@@ -98,10 +99,23 @@ def test_a_new_monitor_takes_the_earlier_events_that_match(tmp_path, definition,
         scenario.event(1, "shop.placed", source="/a?b=[1]", orderid=7),
         scenario.event(2, "shop.paid", source="/b", orderid=8),
         scenario.event(3, "shopXplaced", source="/aXb=1"),
-        scenario.event(4, "shop.exported", source="/flowplane/clusters/cl_1/timelines/0"),
     )
     scenario.define(**definition)
     assert scenario.case_keys() == keys
+
+
+@pytest.mark.parametrize("cluster", ["cl_1", "/data"])
+def test_the_clusters_own_events_count_only_if_asked_for(tmp_path, cluster):
+    scenario = MonitorScenario(tmp_path, cluster=cluster)
+    for key, origin in (
+        ("own", ViewSettings("", timeline=3, cluster=cluster)),
+        ("other", ViewSettings("", cluster="cl_12")),
+    ):
+        scenario.send(scenario.event(key, "exported", source=name_source(origin, "ex_1")))
+    scenario.define()
+    assert scenario.case_keys() == ["other"]
+    scenario.change("PUT", "monitors/orders", name="Orders", event_types=["*"], includes_own_events=True)
+    assert scenario.case_keys() == ["other", "own"]
 
 
 def test_what_exceeds_a_limit_is_left_out_and_counted(scenario):
@@ -114,7 +128,7 @@ def test_what_exceeds_a_limit_is_left_out_and_counted(scenario):
     assert scenario.show("steps", key="spread")["items"][-1]["system"] == "(other)"
 
     # The limit is on the names that are in use.
-    scenario.wait(31 * DAY)
+    scenario.wait(91 * DAY)
     assert scenario.show()["activities"] == []
     scenario.send_cases([1], "new", ago=0)
     assert scenario.path(1) == ["new"]
@@ -125,9 +139,7 @@ def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
     scenario.wait(60)
     scenario.send_cases(["going on"], "shipped", ago=0)
     scenario.catch_up()
-    with transaction(scenario.view.events.database):
-        for hook in scenario.view.events.before_deletion:
-            hook(4)
+    list(delete_events(scenario.view.events, 2**30, scenario.now + EVENTS_MS))
     assert scenario.case_keys() == ["going on"]
     assert edges(scenario) == {("placed", "paid"): 1, ("paid", "shipped"): 1}
 
@@ -136,6 +148,6 @@ def test_an_answer_says_that_the_monitor_is_behind(scenario):
     scenario.send_cases(range(1001), "placed", ago=0)
     assert scenario.ask("monitors/orders/graph")["progress"] == {"is_caught_up": False, "pending_count": 1001}
     assert scenario.show()["case_count"] == 1001
-    scenario.view.follower.progress.spare_bytes = 0
     scenario.send_cases(["no room"], "placed", ago=0)
+    scenario.view.follower.progress.spare_bytes = 0
     assert scenario.ask("monitors/orders/graph")["progress"] == {"is_caught_up": False, "pending_count": 1}

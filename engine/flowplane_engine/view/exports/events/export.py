@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
-from urllib.parse import quote
 
 import msgspec
 from msgspec.structs import replace
 
 from flowplane_engine.view.exports.events.event_types import PREFIX, choose_types
+from flowplane_engine.view.exports.events.origin import name_source
 from flowplane_engine.view.exports.events.settings import EventsDestination
 from flowplane_engine.view.exports.export import Export
 from flowplane_engine.view.outbound.signatures import make_secret
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.exports.export import Surroundings
     from flowplane_engine.view.exports.journal import Feed
     from flowplane_engine.view.exports.transitions.transition import Transition
-    from flowplane_engine.view.protocol import ViewSettings
 
 _Names = Annotated[tuple[Annotated[str, msgspec.Meta(max_length=1000)], ...], msgspec.Meta(max_length=100)]
 
@@ -63,7 +62,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
 
         since = 0 if self.includes_history else self.created_at
         feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=since)
-        return feed, self._make_sender(self._name_source(view.settings), view.settings.networks)
+        return feed, self._make_sender(name_source(view.settings, self.id), view.settings.networks)
 
     def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
         if self.destination.kafka:
@@ -77,9 +76,3 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     def _wants(self, transition: Transition) -> bool:
         has_type = not self.types or PREFIX + transition.type in self.types
         return has_type and (not self.processes or transition.members["process_id"] in self.processes)
-
-    def _name_source(self, view: ViewSettings) -> str:
-        """After a restore, the engine uses keys again, and with them the ids of events."""
-        # An engine without an audience is known by its folder, which the next engine may have too.
-        cluster = self.id if view.cluster.startswith("/") else quote(view.cluster, safe="")
-        return f"/flowplane/clusters/{cluster}/timelines/{view.timeline}"
