@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.events.store import EventStore
 
-EVENTS_MS: Final = 30 * DAY
+EVENTS_MS: Final = 90 * DAY
 # A full disk leaves the file this much. Deleting the last events would hardly help the engine.
 _MIN_BYTES: Final = 16 * 1024 * 1024
 # More than a commit adds, so that deleting catches up with a flood.
@@ -44,22 +44,24 @@ def share_disk(max_bytes: int, room_bytes: int, view_bytes: int, events_bytes: i
     return budget - min(events_bytes, budget // 2), for_events
 
 
-def delete_events(store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], bool]) -> Iterator[None]:
+def delete_events(
+    store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], Iterator[None]]
+) -> Iterator[None]:
     """Delete the oldest events and cases until none is too old and the file is this small. Yields between steps.
 
-    `delete_cases` deletes some of the cases that got no step from a time on, and returns whether there were any.
+    `delete_cases` deletes the cases that are older than all events, while the file is larger than it is told.
     """
     if not store.exists:
         return
     while _delete_oldest(store, now - EVENTS_MS, math.inf):
         yield
-    while (excess_bytes := store.used_bytes - max_bytes) > 0:
-        (oldest,) = store.database.execute(_OLDEST_ARRIVAL).fetchone() or (now + 1,)
+    yield from delete_cases(max_bytes)
+    while (excess_bytes := store.used_bytes - max_bytes) > 0 and store.last_number:
+        (oldest,) = store.database.execute(_OLDEST_ARRIVAL).fetchone()
         # A short time at once, because the cases of the engine's records may fill the file between a few events.
-        before = oldest + 1 + max(now - oldest, 0) // _SLICES
-        if not delete_cases(oldest) and not _delete_oldest(store, before, excess_bytes):
-            break
+        _delete_oldest(store, oldest + 1 + max(now - oldest, 0) // _SLICES, excess_bytes)
         yield
+        yield from delete_cases(max_bytes)
     while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES:
         # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
         store.database.executescript("PRAGMA incremental_vacuum(1000); PRAGMA wal_checkpoint(TRUNCATE);")

@@ -36,7 +36,7 @@ def add(scenario, body):
 
 
 def trim(scenario, max_bytes):
-    list(delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.delete_cases))
+    list(delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.make_room))
 
 
 def ids(scenario, **parameters):
@@ -118,11 +118,11 @@ def test_a_file_that_cannot_grow_refuses_the_whole_batch(scenario):
     assert ids(scenario) == ["first"]
 
 
-def test_events_are_deleted_30_days_after_their_arrival(scenario):
+def test_events_are_deleted_90_days_after_their_arrival(scenario):
     store, deleted = scenario.view.events, []
     store.before_deletion.append(lambda number: deleted.append((number, store.database.in_transaction)))
     add(scenario, [event(1), event(2, "order.paid")])
-    scenario.wait(29 * DAY_SECONDS)
+    scenario.wait(89 * DAY_SECONDS)
     add(scenario, event(3, time="2001-01-01T00:00:00Z"))
     for kept in (["3", "2", "1"], ["3"]):
         trim(scenario, 2**40)
