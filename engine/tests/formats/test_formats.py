@@ -24,6 +24,9 @@ from tests.formats.recorded import (
     publish,
 )
 from tests.node.process import ROOT, NodeProcess
+from tests.servers.collector import Backend
+from tests.view.client import ViewClient
+from tests.view.receiver import NETWORK
 
 # The last commit of each earlier release.
 RELEASES = {
@@ -113,6 +116,32 @@ def test_from_an_earlier_release_to_this_one_and_back(tmp_path, release):
 
         assert node.status()["version"] == release
         assert_orders_finish(Client({0: node}))
+
+
+@pytest.mark.chaos
+def test_the_last_release_without_traces_opens_traced_instances_and_leaves_their_trace(tmp_path):
+    trace_id = "a" * 32
+    metadata = (("traceparent", f"00-{trace_id}-{'b' * 16}-00"),)
+    with NodeProcess(tmp_path / "data", "--view", "yes", "--webhook-networks", NETWORK) as node:
+        node.deploy()
+        with ViewClient(node.port) as client, Backend() as backend:
+            export = {"kind": "traces", "destination": {"url": backend.url}}
+            client.ask("exports")
+            client.request("POST", "exports", json=export).raise_for_status()
+        node.create(metadata=metadata)
+        assert node.request("/snapshot", "POST")[0] == 200
+        node.create(metadata=metadata)
+        node.kill()
+
+        node.start(*check_out(RELEASES["1.5.0"], tmp_path))
+        jobs = node.take_jobs()
+        assert [job.customHeaders for job in jobs] == ["{}"] * 2
+        for job in jobs:
+            node.gateway.FailJob(pb.FailJobRequest(jobKey=job.key, retries=1))
+        node.kill()
+
+        node.start()
+        assert [trace_id in job.customHeaders for job in node.take_jobs()] == [True] * 2
 
 
 @pytest.mark.chaos

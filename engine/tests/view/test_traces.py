@@ -101,16 +101,14 @@ def test_they_are_one_trace_in_zipkin_also_when_sent_twice(node, client, backend
         send_again(client)
 
         spans = zipkin.get(f"/api/v2/trace/{backend.spans[0].trace_id.hex()}").json()
-        links = zipkin.get("/api/v2/dependencies", params={"endTs": spans[0]["timestamp"] // 1000 + 3_600_000}).json()
 
     names = {span["id"]: span["name"] for span in spans}
-    assert len({json.dumps(span) for span in spans}) == len(names) == 7
+    assert len(spans) == len(names) == 7
     assert {(names.get(span.get("parentId")), span["name"]) for span in spans} >= {
         (CALL.rpartition(" > ")[2].lower(), "greeting"),
         *(("greeting", name) for name in ("start", "reply", "end")),
         ("reply", "write greeting"),
     }
-    print(len(spans), links)
 
 
 def to_zipkin(service, span):
