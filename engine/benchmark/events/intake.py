@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 from flowplane_engine.view.protocol import EVENTS_FILE
@@ -26,6 +26,7 @@ SINGLE_SENDERS = 32
 REPEATS = 5
 # Retention must delete nothing, or the graph would be that of fewer events.
 _VIEW_DISK_MB = 8192
+_START_ATTEMPTS = 12
 
 
 def measure_intake(program: list[str], folder: Path, event_count: int) -> list[Figure]:
@@ -34,6 +35,7 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
     bodies = make_bodies(event_count, BATCH_SIZE, now, seed=1)
     bare_rate = event_count / time_bare_inserts(bodies, folder / "bare.db")
     with RunningNode([*program, "--view-disk", str(_VIEW_DISK_MB)], folder / "node") as node:
+        _wait_for_view(node)
         with closing(ViewClient(node)) as client:
             client.ask("monitors", json.dumps(MONITOR).encode())
         node_seconds, view_seconds = node.cpu_seconds(), cpu_seconds(node.list_view())
@@ -43,6 +45,7 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
         # The graph then comes from the file alone, and shows that no event was lost.
         node.kill()
         node.start()
+        _wait_for_view(node)
         graph = _measure_graph(node, event_count)
         singles = make_bodies(max(event_count // 100, SINGLE_SENDERS), 1, now, seed=2)
         single_rate = len(singles) / _time_intake(node, singles, SINGLE_SENDERS)
@@ -53,6 +56,16 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
         f"{SINGLE_SENDERS} senders: {single_rate:,.0f}/s"
     )
     return [Figure("events taken, stored and counted", rate, 5000, "/s", method, is_at_most=False), graph]
+
+
+def _wait_for_view(node: RunningNode) -> None:
+    """A question waits 10 s, and on a busy machine the view's start takes longer."""
+    with closing(ViewClient(node)) as client:
+        for _ in range(_START_ATTEMPTS):
+            with suppress(RuntimeError):
+                client.ask("event-types")
+                return
+    raise RuntimeError("The view has not started.")
 
 
 def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
@@ -82,8 +95,6 @@ def _wait_for_monitor(node: RunningNode) -> int:
 def _measure_graph(node: RunningNode, event_count: int) -> Figure:
     seconds = []
     with closing(ViewClient(node)) as client:
-        # This waits for the view's start.
-        client.ask("event-types")
         for _ in range(REPEATS):
             started_at = time.perf_counter()
             graph = client.ask("monitors/orders/graph")
