@@ -16,9 +16,12 @@ if TYPE_CHECKING:
 
 # A release raises this only if earlier ones would harm the file. A new table or index needs no new format.
 FORMAT: Final = 1
+# Ids are random, so each event changes another page of their index. Small pages save a third of the written bytes.
 _SETTINGS: Final = """
+PRAGMA page_size = 1024;
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
+PRAGMA wal_autocheckpoint = 8000;
 PRAGMA journal_size_limit = 8388608;
 PRAGMA synchronous = FULL;
 PRAGMA cache_size = -16000;

@@ -64,7 +64,7 @@ def delete_events(
         yield from delete_cases(max_bytes)
     while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES:
         # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
-        store.database.executescript("PRAGMA incremental_vacuum(1000); PRAGMA wal_checkpoint(TRUNCATE);")
+        store.database.executescript("PRAGMA incremental_vacuum(4000); PRAGMA wal_checkpoint(TRUNCATE);")
         yield
 
 
