@@ -24,9 +24,9 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
-.PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: wheel engine kafka engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
-.PHONY: bench-product bench-queue bench-engine bench-view bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
+.PHONY: bench-product bench-queue bench-engine bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
@@ -47,6 +47,9 @@ restore: setup ## Restore such a backup (FROM=FILE; IDENTITY=FILE: the private k
 
 engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its data directory; ARGS=--help)
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
+
+kafka: setup-development ## Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
+	@cd engine && exec ../$(BIN)/python -m tests.servers.kafka --port $(or $(PORT),9092)
 
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)
@@ -183,6 +186,9 @@ bench-engine: setup-development ## Measure the engine against its targets (Java 
 
 bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
 	@$(BIN)/python -m bench.view $(ARGS)
+
+bench-events: setup-development ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
+	@$(BIN)/python -m bench.events $(ARGS)
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
 	@$(BIN)/python -m bench.billing $(N)

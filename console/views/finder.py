@@ -31,13 +31,16 @@ _MAX_MATCHES = 12
 _VIEW_PAGES = (
     ("Processes", "view_processes"),
     ("Instances", "view_instances"),
+    ("Monitors", "view_monitors"),
     ("Attention: stalls and incidents", "view_attention"),
     ("Jobs and workers", "view_jobs"),
     ("Messages", "view_messages"),
     ("Timers", "view_timers"),
+    ("Received events", "view_received_events"),
+    ("Kafka sources", "view_sources"),
     ("Repairs", "view_repairs"),
     ("Alerts and webhooks", "view_alerts"),
-    ("Export to a search server", "view_exports"),
+    ("Exports: search, events, traces", "view_exports"),
 )
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 

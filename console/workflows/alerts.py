@@ -21,8 +21,10 @@ _REASONS = {
     "overdue_timer": "Overdue timers",
     "unmatched_message": "Messages that reach no instance",
     "long_wait": "Unusually long waits",
+    "waiting_case": "Stuck cases of monitors",
     "lagging_view": "A view that lags",
     "lagging_export": "An export that lags",
+    "lagging_source": "A Kafka source that lags",
 }
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
 _LATEST_ALERTS = 10
@@ -47,7 +49,9 @@ class WebhookForm(forms.Form):
         widget=forms.CheckboxSelectMultiple,
         help_text="Without a choice, the webhook gets all of these.",
     )
-    processes = forms.CharField(label="Only in these processes", required=False, help_text="IDs, separated by commas.")
+    processes = forms.CharField(
+        label="Only in these processes or monitors", required=False, help_text="IDs, separated by commas."
+    )
 
     def clean_processes(self) -> list[str]:
         """Return the ids."""

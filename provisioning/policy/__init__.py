@@ -47,7 +47,7 @@ from provisioning.policy.operations import (
     is_control_relevant,
     permission_for_control,
 )
-from provisioning.policy.workflows import view_refusal
+from provisioning.policy.workflows import export_refusal, view_refusal
 
 __all__ = [
     "DEFAULT_ARCHIVE_DAYS",
@@ -67,6 +67,7 @@ __all__ = [
     "change_refusal",
     "control_refusal",
     "enforce",
+    "export_refusal",
     "format_instant",
     "is_backup_use_relevant",
     "is_change_relevant",

@@ -107,11 +107,13 @@ def test_another_organizations_objects_return_404(
         "invoice_id": make_invoice(alice.organization).pk,
         "token": "not-a-token",
         "process_id": "order-fulfilment",
+        "monitor_id": "orders",
         "key": 1,
         "action": "retry",
         "webhook_id": "wh_1",
         "delivery_id": 1,
         "export_id": "ex_1",
+        "source_id": "so_1",
     }
     visited = set()
     for pattern in urlpatterns:

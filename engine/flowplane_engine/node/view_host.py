@@ -11,7 +11,6 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 import time
 from contextlib import suppress
 from http import HTTPStatus
@@ -19,8 +18,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.children import exit_with_parent
+from flowplane_engine.children import exit_with_parent, python_command
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.event_admission import EventAdmission
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.layout import VIEW_NODE
 from flowplane_engine.node.sightings import WorkerSightings
@@ -44,7 +44,15 @@ _ANSWER_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_QUESTIONS: Final = 32
-_MAX_UNSENT_BYTES: Final = 4 * 1024 * 1024
+_MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
+# With one of these the view may have work, even if nothing is deployed.
+_FILES_WITH_WORK: Final = (
+    protocol.WEBHOOKS_FILE,
+    protocol.EXPORTS_FILES,
+    protocol.EVENTS_FILE,
+    protocol.MONITORS_FILE,
+    protocol.SOURCES_FILE,
+)
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
@@ -62,12 +70,14 @@ class ViewHost:
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        # Webhooks and exports may have work, even if nothing is deployed.
-        self._is_needed = any((settings.data / it).exists() for it in (protocol.WEBHOOKS_FILE, protocol.EXPORTS_FILE))
+        self._is_needed = any(any(settings.data.glob(it)) for it in _FILES_WITH_WORK)
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
         self._questions = 0
+        self._events = EventAdmission(self._ask_child)
+        if not settings.has_view:
+            node.tracing.follow(None)
         if self._is_here:
             node.serve_view = self._serve_peer
             for replica in node.replicas.values():
@@ -93,6 +103,8 @@ class ViewHost:
         except _NO_ANSWER:
             where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
             advice = "Try again soon." if question.method == "GET" else "Check later whether it got this request."
+            if question.brings_events:
+                advice = "Send the events again. Those that it has already stored count once."
             detail = f"The view{where} does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
@@ -108,24 +120,36 @@ class ViewHost:
             if content := await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1):
                 return protocol.read_answer(content)
             raise Unavailable("The view has not answered its own node.")
-        if self._questions >= _MAX_QUESTIONS or (self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES):
+        if self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES:
+            raise Unavailable("The view takes nothing.")
+        if isinstance(request, Question) and request.brings_events:
+            return await self._events.ask(request)
+        if self._questions >= _MAX_QUESTIONS:
             raise Unavailable("The view is busy.")
+        self._questions += 1
+        try:
+            return await self._ask_child(request)
+        finally:
+            self._questions -= 1
+
+    async def _ask_child(self, request: Question | Sightings) -> Answer:
         if isinstance(request, Question):
             request.deadline = time.monotonic() + _ANSWER_SECONDS - 1
-        self._questions += 1
         try:
             async with asyncio.timeout(_ANSWER_SECONDS):
                 while self._channel is None:
                     self._is_needed = True
                     self._has_news.set()
                     await self._is_connected.wait()
-                request.progress = self._describe_progress()
-                return protocol.read_answer(await self._channel.ask(protocol.encode(request)))
+                channel, request.progress = self._channel, self._describe_progress()
+                answer = protocol.read_answer(await channel.ask(protocol.encode(request)))
+                if isinstance(request, Question) and request.method != "GET" and request.target.startswith("exports"):
+                    # The client's next instance must find tracing on or off.
+                    await self._report_once(channel)
+                return answer
         except ChannelClosed:
             self._has_news.set()
             raise
-        finally:
-            self._questions -= 1
 
     async def _serve_peer(self, content: bytes) -> bytes:
         request = protocol.read_request(content)
@@ -189,11 +213,9 @@ class ViewHost:
                 await asyncio.to_thread(process.wait)
 
     def _launch(self, connection: socket.socket) -> subprocess.Popen[bytes]:
-        # These decide which packages it finds, so it needs the node's.
-        flags = {"-S": sys.flags.no_site, "-P": sys.flags.safe_path, "-B": sys.flags.dont_write_bytecode}
         settings = msgspec.json.encode(self._describe_settings()).decode()
         return subprocess.Popen(
-            [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", protocol.MODULE, settings],
+            [*python_command(protocol.MODULE), settings],
             stdin=connection.fileno(),
             # Ctrl-C is for the node.
             process_group=0,
@@ -213,12 +235,17 @@ class ViewHost:
             cluster=re.sub("/[0-9]+$", "", settings.audience) or str(settings.data.resolve()),
         )
 
+    async def _report_once(self, channel: Channel) -> Progress:
+        progress = self._describe_progress()
+        self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+        self._node.tracing.follow(self._stored.tracing)
+        return progress
+
     async def _report_progress(self, channel: Channel) -> None:
         while True:
             self._has_news.clear()
-            progress = self._describe_progress()
             async with asyncio.timeout(_SILENCE_SECONDS):
-                self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+                progress = await self._report_once(channel)
             self._channel, self._heard_at = channel, time.monotonic()
             self._is_connected.set()
             for replica in self._node.replicas.values():

@@ -1,4 +1,4 @@
-"""Sends a request over HTTPS, to an address that it has checked. It follows no redirect and uses no proxy."""
+"""Sends a request to an address that it has checked. It follows no redirect and uses no proxy."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import h11
 
 from flowplane_engine import __version__
-from flowplane_engine.view.outbound.addresses import is_allowed
+from flowplane_engine.view.outbound.addresses import UNENCRYPTED, is_allowed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -28,6 +29,14 @@ _NOT_PUBLIC: Final = "The host is unknown, or has an address that is not public.
 
 class NoResponse(Exception):
     """The message says why, and has nothing that the server has sent."""
+
+
+class Response(NamedTuple):
+    """The names of the headers are in lower case."""
+
+    status: int
+    headers: dict[bytes, bytes]
+    body: bytes
 
 
 class HttpsClient:
@@ -56,12 +65,20 @@ class HttpsClient:
         self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int = 0
     ) -> tuple[int, bytes]:
         """Return the response's status, and its body up to about `max_bytes`. Raises `NoResponse`."""
+        response = await self.exchange(method, target, headers, body, max_bytes)
+        return response.status, response.body
+
+    async def exchange(
+        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int
+    ) -> Response:
+        """Like `request`, but with the response's headers."""
         try:
             async with asyncio.timeout(self._timeout_seconds):
                 tls = await asyncio.shield(asyncio.wrap_future(self._tls))
                 reader, writer = await self._connect(target, await self._resolve(target))
                 try:
-                    await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
+                    if target.is_encrypted:
+                        await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
                     connection = h11.Connection(h11.CLIENT)
                     writer.write(connection.send(_make_head(method, target, headers, len(body))))
                     writer.write(connection.send(h11.Data(data=body)))
@@ -73,17 +90,20 @@ class HttpsClient:
         except ssl.SSLCertVerificationError:
             raise NoResponse(f"The {self._noun}'s certificate is not trusted, expired, or for another host.") from None
         except (OSError, h11.ProtocolError):
-            raise NoResponse(f"The {self._noun} closed the connection, or does not speak HTTPS.") from None
+            raise NoResponse(
+                f"The {self._noun} closed the connection, or does not speak {target.scheme.upper()}."
+            ) from None
 
     async def _resolve(self, target: Target) -> list[str]:
         look_up = partial(socket.getaddrinfo, target.host, target.port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+        refusal = _NOT_PUBLIC if target.is_encrypted else f"The host is unknown, or not allowed. {UNENCRYPTED}"
         try:
             found = await asyncio.get_running_loop().run_in_executor(self._threads, look_up)
         except (OSError, UnicodeError):
-            raise NoResponse(_NOT_PUBLIC) from None
+            raise NoResponse(refusal) from None
         addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
-        if not all(is_allowed(address, self._networks) for address in addresses):
-            raise NoResponse(_NOT_PUBLIC)
+        if not all(is_allowed(address, self._networks, is_encrypted=target.is_encrypted) for address in addresses):
+            raise NoResponse(refusal)
         return addresses
 
     async def _connect(self, target: Target, addresses: list[str]) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -93,6 +113,14 @@ class HttpsClient:
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     return await asyncio.open_connection(address, target.port)
         raise NoResponse(f"The {self._noun} accepts no connection, or a firewall is in the way.")
+
+
+def describe_refusal(status: int) -> str | None:
+    """Return a sentence, unless a webhook's receiver has confirmed a request with this status."""
+    if status < HTTPStatus.MULTIPLE_CHOICES:
+        return None
+    advice = " Redirects are not followed, so use the final URL." if status < HTTPStatus.BAD_REQUEST else ""
+    return f"The receiver responded with {status}.{advice}"
 
 
 def _make_head(method: str, target: Target, headers: Mapping[str, str], length: int) -> h11.Request:
@@ -106,18 +134,18 @@ def _make_head(method: str, target: Target, headers: Mapping[str, str], length: 
     return h11.Request(method=method, target=target.path, headers=list(fields.items()))
 
 
-async def _read_response(connection: h11.Connection, reader: asyncio.StreamReader, max_bytes: int) -> tuple[int, bytes]:
-    status, body = 0, bytearray()
+async def _read_response(connection: h11.Connection, reader: asyncio.StreamReader, max_bytes: int) -> Response:
+    status, headers, body = 0, {}, bytearray()
     while not status or len(body) < max_bytes:
         event = connection.next_event()
         if event is h11.NEED_DATA:
             connection.receive_data(await reader.read(_READ_BYTES))
         elif isinstance(event, h11.Response):
-            status = event.status_code
+            status, headers = event.status_code, dict(event.headers)
         elif isinstance(event, h11.Data):
             body += event.data
         elif isinstance(event, h11.EndOfMessage):
             break
         # A server may send any number of informational responses.
         await asyncio.sleep(0)
-    return status, bytes(body)
+    return Response(status, headers, bytes(body))
