@@ -41,7 +41,7 @@ class Step(NamedTuple):
     instance: int | None = None
 
 
-class StoredStep(NamedTuple):
+class StepId(NamedTuple):
     """The primary key of a step."""
 
     case_number: int
@@ -57,7 +57,7 @@ class Cases:
         self.database = database
         self.monitor = monitor
 
-    def change(self, added: Sequence[Step], removed: Sequence[StoredStep] = ()) -> int:
+    def change(self, added: Sequence[Step], removed: Sequence[StepId] = ()) -> int:
         """Add and remove steps, and return how many were left out. Adding one again changes nothing."""
         if not added and not removed:
             return 0

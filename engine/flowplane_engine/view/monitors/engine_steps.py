@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view.monitors.cases import Step, StoredStep
+from flowplane_engine.view.monitors.cases import Step, StepId
 from flowplane_engine.view.monitors.instances import Instances
 from flowplane_engine.view.monitors.names import Activity
 from flowplane_engine.view.store.database import transaction
@@ -43,7 +43,7 @@ class _Batch:
     instances: list[int] = field(default_factory=list)
     called: list[int] = field(default_factory=list)
     added: list[Step] = field(default_factory=list)
-    removed: list[StoredStep] = field(default_factory=list)
+    removed: list[StepId] = field(default_factory=list)
     keyless: list[tuple[int, int, int]] = field(default_factory=list)
     row_count: int = 0
 
@@ -124,7 +124,7 @@ class EngineSteps:
             if time < instance.started_at and not instance.is_partial:
                 # A restore has undone the start of another instance with this key.
                 continue
-            stored = StoredStep(case_number, time, rank, origin)
+            stored = StepId(case_number, time, rank, origin)
             is_forgotten = instance.is_partial and time <= instance.started_at
             if not is_forgotten and instance.completed.get(origin) != activity[0]:
                 # A restore has undone the step, and the instance will take it again.

@@ -5,7 +5,7 @@ import sqlite3
 from collections import Counter, defaultdict
 from itertools import groupby, pairwise
 
-from flowplane_engine.view.monitors.cases import Cases, Step, StoredStep
+from flowplane_engine.view.monitors.cases import Cases, Step, StepId
 from flowplane_engine.view.monitors.names import EVENT, Activity, Names
 from flowplane_engine.view.monitors.tables import create_tables, split_numbers
 from flowplane_engine.view.times import HOUR
@@ -72,7 +72,7 @@ def read_counts(database):
 
 def locate(database, step):
     (number,) = database.execute("SELECT number FROM monitor_cases WHERE key = ?", (step.key,)).fetchone()
-    return StoredStep(number, step.time, step.rank, step.origin)
+    return StepId(number, step.time, step.rank, step.origin)
 
 
 @settings(max_examples=100, deadline=None)
