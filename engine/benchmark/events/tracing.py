@@ -37,6 +37,8 @@ def measure_tracing(program: list[str], folder: Path) -> list[Figure]:
     with _collector() as url, RunningNode([*program, "--webhook-networks", "127.0.0.1/32"], folder) as node:
         node.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=False):
+            # The view starts during the first of these rounds, and loads the export's code in the second.
+            run_round(node, *COST_LOAD)
             with _tracing(node, url):
                 _run(node)
             for number in range(2 * PAIRS):
