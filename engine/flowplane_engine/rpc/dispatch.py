@@ -32,8 +32,7 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
     request = parse_request(call.body, call.head.encoding, method.request_type, limit_bytes)
     call.body = b""
     # Each call has a task of its own, so no other one sees this.
-    if call.head.traceparent:
-        TRACEPARENT.set(call.head.traceparent)
+    TRACEPARENT.set(call.head.traceparent)
     if method.is_streaming:
         await _send_responses(call, sender, method.handler(request))
     else:
