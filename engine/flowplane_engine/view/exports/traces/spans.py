@@ -68,7 +68,7 @@ def read_spans(database: sqlite3.Connection, tracer: Tracer, last_number: int, s
         parent_id = tracer.derive_span_id(parent) if parent else "" if caller_id == NO_PARENT else caller_id
         attributes = {name: value for name, value in zip(_ATTRIBUTES, values, strict=True) if value}
         events, error = _read_events(database, instance, key, ended_at)
-        # The clock may have been set back.
+        # The clock may have moved backwards.
         times = min(started_at, ended_at), ended_at
         spans.append(Span(trace_id, tracer.derive_span_id(key), parent_id, name, *times, attributes, events, error))
     return spans
