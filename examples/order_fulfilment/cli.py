@@ -15,8 +15,8 @@ from examples.order_fulfilment import commands
 from examples.order_fulfilment.connection import explain_error
 from examples.order_fulfilment.decisions import Dispatch
 from examples.order_fulfilment.failures import EngineCallFailed, Interrupted, SettingsInvalid, ShopError, root_of
-from examples.order_fulfilment.orders import MIN_ORDERS, make_order, make_orders
 from examples.order_fulfilment.output import Emit, emitter
+from examples.order_fulfilment.samples import MIN_ORDERS, make_order, make_orders
 
 DEFAULT_FOLDER = Path("order-fulfilment-data")
 DEFAULT_TIMEOUT_SECONDS = 120.0

@@ -28,7 +28,7 @@ def connect(environ: Mapping[str, str] = os.environ) -> grpc.aio.Channel:
     Needs a running event loop. Raises SettingsInvalid.
     """
     check_settings(environ)
-    if _is_insecure(environ):
+    if is_insecure(environ):
         return create_insecure_channel(grpc_address=environ["ZEEBE_ADDRESS"])
     # Passed explicitly, because pyzeebe would prefer a stale CAMUNDA_* variable to its ZEEBE_* equivalent.
     return create_oauth2_client_credentials_channel(
@@ -42,7 +42,7 @@ def connect(environ: Mapping[str, str] = os.environ) -> grpc.aio.Channel:
 
 def check_settings(environ: Mapping[str, str]) -> None:
     """Reject settings that would fail later with a less helpful error. Raises SettingsInvalid."""
-    required = REQUIRED_VARIABLES[:1] if _is_insecure(environ) else REQUIRED_VARIABLES
+    required = REQUIRED_VARIABLES[:1] if is_insecure(environ) else REQUIRED_VARIABLES
     missing = [name for name in required if not environ.get(name)]
     if missing:
         raise SettingsInvalid(
@@ -56,7 +56,8 @@ def check_settings(environ: Mapping[str, str]) -> None:
             raise SettingsInvalid(f"{name} names the file {path}, which cannot be read.")
 
 
-def _is_insecure(environ: Mapping[str, str]) -> bool:
+def is_insecure(environ: Mapping[str, str]) -> bool:
+    """Return whether the engine needs neither TLS nor a token."""
     return environ.get(INSECURE_VARIABLE, "").lower() == "true"
 
 

@@ -256,6 +256,7 @@ def temporary_machine() -> Iterator[Machine]:
     """Yield a machine with a temporary state directory. The caller must stop whatever it starts."""
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
+        patch.setenv("FLOWPLANE_ENGINE_PRIVATE_NETWORKS", "127.0.0.1")
         yield prepare_machine(home, free_ports())
 
 

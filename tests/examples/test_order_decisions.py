@@ -13,7 +13,7 @@ from examples.order_fulfilment.decisions import (
     is_due_for_dispatch,
     is_in_stock,
 )
-from examples.order_fulfilment.orders import MIN_ORDERS, make_order, make_orders
+from examples.order_fulfilment.samples import MIN_ORDERS, make_order, make_orders
 
 
 def test_order_round_trips_through_process_variables() -> None:

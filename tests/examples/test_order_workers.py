@@ -8,7 +8,7 @@ import pytest
 
 from examples.order_fulfilment.decisions import FLAKY_CARD, Order
 from examples.order_fulfilment.ledger import Fact, Ledger
-from examples.order_fulfilment.orders import make_order
+from examples.order_fulfilment.samples import make_order
 from examples.order_fulfilment.workers import OUT_OF_STOCK, Services, build_worker
 from tests.examples.gateway import BusyGateway, serving
 

@@ -1,0 +1,1 @@
+"""Watches both shops on one cluster, through the HTTP interface of its view."""
