@@ -25,9 +25,9 @@ FROM chain ORDER BY depth"""
 _INSTANCE: Final = """
 SELECT i.started_at, i.is_partial, i.state, i.ended_at, d.name
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
-# An element has the name that its latest version gives it. One that is being compensated has no end.
+# An element has the name that its latest version gives it. Its compensation ends it a second time.
 _COMPLETED: Final = f"""
-SELECT e.key, e.ended_at, s.process_id || '/' || s.element_id,
+SELECT e.key, coalesce(e.completed_at, e.ended_at), s.process_id || '/' || s.element_id,
     (SELECT name FROM steps WHERE process_id = s.process_id AND element_id = s.element_id ORDER BY id DESC), s.kind
 FROM elements e CROSS JOIN steps s ON s.id = e.step
 WHERE e.instance = ? AND e.state IN ('completed', 'compensating') AND s.role NOT IN ('process', 'container', 'hidden')

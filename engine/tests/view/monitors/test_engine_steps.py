@@ -5,7 +5,7 @@ from flowplane_engine.core.engine import Engine
 from flowplane_engine.node.records import StoredBatch
 from flowplane_engine.view.store.database import clear_tables
 from flowplane_engine.view.store.projection import Projection
-from tests.bpmn.build import call, end, exclusive, process, service_task, start, subprocess
+from tests.bpmn.build import boundary, call, compensation, end, exclusive, process, service_task, start, subprocess
 from tests.view.monitors.scenario import MonitorScenario
 
 ORDER = process(start(), service_task("pay", name="Take payment"), service_task("pack"), service_task("ship"), end())
@@ -31,6 +31,15 @@ def complete(scenario, *job_types):
     for job_type in job_types:
         scenario.wait(100)
         scenario.complete(job_type)
+
+
+def test_a_compensated_task_keeps_its_place(tmp_path):
+    undo = [service_task("undo-pay", undoes=True)], [boundary("undone", "pay", compensation(), undo="undo-pay")]
+    tasks = service_task("pay"), service_task("pack")
+    scenario = monitor(tmp_path, process(start(), *tasks, end("end", compensation()), *undo))
+    start_order(scenario)
+    complete(scenario, "pay", "pack", "undo-pay")
+    assert scenario.path(17)[:3] == PATH[:3]
 
 
 def test_events_and_records_make_one_case(scenario):
