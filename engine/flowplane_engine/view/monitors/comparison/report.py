@@ -164,9 +164,9 @@ class _Comparison:
                 if element.is_expected and not self._labels[element]
             ],
             "matches": [
-                names[key] | {"element": element.id, "element_name": element.title}
+                names[key] | {"element": elements[0].id, "element_name": elements[0].title}
                 for key, elements in self._elements.items()
-                for element in elements
+                if elements
             ],
         }
 
