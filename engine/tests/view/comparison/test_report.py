@@ -80,7 +80,7 @@ def test_activities_match_names_as_people_write_them(activity, expected):
         ORDER.replace("UTF-8", "UTF-16").encode("utf-16"),
         ORDER.replace("bpmn:", "semantic:").replace("xmlns:bpmn=", "xmlns:semantic=").encode(),
         ORDER.replace("Reserve stock", "Reserve&#10;stock ").encode(),
-        ORDER.replace("<bpmn:startEvent", "<bpmn:laneSet/><bpmn:dataObject/><!-- a note --><bpmn:startEvent").encode(),
+        ORDER.replace("<bpmn:startEvent", "<bpmn:laneSet/><bpmn:dataObject/><!--note--><bpmn:startEvent").encode(),
     ],
     ids=["Windows", "UTF-16", "another prefix", "line break", "other elements"],
 )
