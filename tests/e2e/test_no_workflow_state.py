@@ -62,6 +62,8 @@ CANARIES = (
     *monitor_requests.CANARIES,
     "export URL",
     "export credentials",
+    "source topic",
+    "source credentials",
 )
 
 
@@ -147,6 +149,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         shown = (*CANARIES[:7], *monitor_requests.CANARIES)
         assert [name for name in shown if canaries[name] not in answers] == []
         view.export()
+        view.read_kafka()
         view.repair()
         view.alert()
         as_of = mark_time()

@@ -1,5 +1,6 @@
 """Sends canaries through every path below a cluster's `view/`, in requests that succeed and in some that fail."""
 
+import socket
 from urllib.parse import quote
 
 import requests
@@ -16,6 +17,8 @@ CONSOLE_PAGES = (
     "alerts?webhook={request_text}",
     "exports",
     "exports/new",
+    "sources",
+    "sources/new?kind=messages",
     "exports/new?to=kafka",
     "exports/new?to=webhook",
     "exports/new?to=traces",
@@ -52,6 +55,7 @@ QUESTIONS = (
     "messages?name={message_name}",
     "repairs",
     "exports",
+    "sources",
     "alerts",
     "webhooks",
     "deliveries",
@@ -135,8 +139,8 @@ class ViewRequests:
         self.expect(409, "POST", "exports", body)
         self.expect(204, "DELETE", f"exports/{self._wait_for_failed_export()}")
         self.expect(404, "DELETE", "exports/{export_credentials}")
-        assert self._customer.submit(self._address("exports/new"), api_key=secret, **form)
-        assert self._customer.submit(self._address(f"exports/{self._wait_for_failed_export()}/delete"))
+        assert self.submit("exports/new", api_key=secret, **form)
+        assert self.submit(f"exports/{self._wait_for_failed_export()}/delete")
         self._export_events_and_traces(url, secret)
 
     def _export_events_and_traces(self, url, secret):
@@ -150,12 +154,36 @@ class ViewRequests:
             {"kind": "traces", "destination": {"url": url, "headers": {"key": secret}, "service_name": name}},
         ):
             self.expect(201, "POST", "exports", body)
-        assert self._customer.submit(self._address("exports/new?to=kafka"), topic=name, tls="on", **kafka)
-        self._customer.submit(self._address("exports/new?to=webhook"), url=url, processes=processes)
+        assert self.submit("exports/new?to=kafka", topic=name, tls="on", **kafka)
+        self.submit("exports/new?to=webhook", url=url, processes=processes)
         assert self.expect(200, "GET", "exports").json()["total"] == 5
         self._wait_for_failed_export()
         for export in self.expect(200, "GET", "exports").json()["items"]:
-            assert self._customer.submit(self._address(f"exports/{export['id']}/delete"))
+            assert self.submit(f"exports/{export['id']}/delete")
+
+    def read_kafka(self):
+        """Add sources at an address that the view refuses to connect to, wait for their errors, and remove them."""
+        topic, secret = self._names["source_topic"], self._names["source_credentials"]
+
+        def find_failed():
+            sources = self.expect(200, "GET", "sources").json()["items"]
+            return sources if all(source["error"] for source in sources) else None
+
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            kafka = {
+                "bootstrap_servers": f"localhost:{server.getsockname()[1]}",
+                "username": secret,
+                "password": secret,
+            }
+            body = {"kind": "messages", "kafka": kafka, "topics": [topic], "message": {"name": topic}}
+            self.expect(400, "POST", "sources", body | {"kind": topic})
+            self.expect(201, "POST", "sources", body)
+            assert self.submit("sources/new", topics=topic, start="earliest", tls="on", **kafka)
+            first, second = wait_for(find_failed, seconds=60, what="The sources' errors")
+            assert topic in self._customer.page(self._address("sources"))
+            self.expect(204, "DELETE", f"sources/{first['id']}")
+            assert self.submit(f"sources/{second['id']}/delete")
+        self.expect(404, "DELETE", "sources/{source_credentials}")
 
     def ask_in_vain(self, status):
         """Ask a view that cannot answer."""
