@@ -21,6 +21,7 @@ from provisioning import selectors, workflows
 from provisioning.api.base import ActorView
 from provisioning.api.view import answers
 from provisioning.api.view.requests import KEY_PATTERN, ListQuery, NewRepair, RepairQuery
+from provisioning.api.view.shapes import Shape
 from provisioning.errors import OutcomeUnknown
 from tenants.api.base import read_body
 from tenants.api.idempotency import KEY_HEADER
@@ -57,7 +58,7 @@ def question(
     path: str,
     operation_id: str,
     summary: str,
-    answer: answers.Shape,
+    answer: Shape,
     query: type[Query] = Query,
     *,
     needs: Permission = Permission.WORKFLOWS_READ,
