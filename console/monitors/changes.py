@@ -20,7 +20,7 @@ from tenants.roles import Permission
 def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
     """Create a monitor, or with an id change one."""
     monitor = page.ask("monitors", monitor_id) if monitor_id else {}
-    form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor_id))
+    form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor))
     if form.is_valid():
         try:
             saved = _save(page, monitor_id, form.as_request())
@@ -42,15 +42,16 @@ def monitor_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
     return page.render("monitors/delete", {"monitor": page.ask("monitors", monitor_id)})
 
 
-def _offer(page: ViewPage, monitor_id: str) -> dict[str, list[tuple[str, str]]]:
+def _offer(page: ViewPage, monitor: Json) -> dict[str, list[tuple[str, str]]]:
     """Return what the cluster has seen, for each of the form's lists."""
     types, processes = page.ask("event-types")["items"], page.ask("processes")["items"]
-    activities = page.ask("monitors", monitor_id, "graph")["activities"] if monitor_id else []
+    activities = page.ask("monitors", monitor["id"], "graph")["activities"] if monitor else []
     return {
         "event_types": sorted((it["type"], it["type"]) for it in types),
         "event_sources": sorted((it["source"], it["source"]) for it in types),
         "processes": [(it["process_id"], it["name"]) for it in processes],
-        "end_activities": [(it["id"], it["name"]) for it in activities],
+        # A program may have given an end by its name.
+        "end_activities": [(it["id"], it["name"]) for it in activities if it["name"] not in monitor["end_activities"]],
     }
 
 

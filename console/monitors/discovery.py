@@ -14,7 +14,8 @@ START, END = "\0start", "\0end"
 # The choices for hiding what fewer than this percentage of the cases do.
 PERCENTAGES = (0, 1, 5, 20)
 
-_READABLE_PATHS = 32
+_READABLE_PATHS_PER_ACTIVITY = 2
+_MAX_STEPS_AWAY = 10
 _MAX_ACTIVITIES = 40
 _MAX_PATHS = 80
 
@@ -45,7 +46,11 @@ class Discovery:
     @property
     def readable_percentage(self) -> int:
         """The least of `PERCENTAGES` at which the graph is no tangle."""
-        return next((it for it in PERCENTAGES if len(self.select(it)[1]) <= _READABLE_PATHS), PERCENTAGES[-1])
+        for percentage in PERCENTAGES[:-1]:
+            activities, paths = self.select(percentage)
+            if len(paths) <= min(_READABLE_PATHS_PER_ACTIVITY * len(activities) + 1, _MAX_PATHS // 2):
+                return percentage
+        return PERCENTAGES[-1]
 
     def select(self, percentage: int) -> tuple[list[Json], list[Json]]:
         """Return the activities and paths without the rare ones. Stuck cases always show, and so do usual ways."""
@@ -75,7 +80,7 @@ def discover(graph: Json, variants: list[Json], *, has_given_ends: bool) -> Disc
         activities[it["id"]] = it | {"open_count": it["end_count"] - ended}
         paths.append({"source": START, "target": it["id"], "count": it["start_count"], "typical_ms": None})
         paths.append({"source": it["id"], "target": END, "count": ended, "typical_ms": None})
-    ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it["system"], it["via"])}
+    ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it)}
     paths = [it | {"is_return": (it["source"], it["target"]) in ways_back} for it in paths if it["count"]]
     return Discovery(activities, paths, graph["returns"], graph["case_count"], _median_duration(complete))
 
@@ -89,15 +94,21 @@ def _is_complete(graph: Json, variant: Json, *, has_given_ends: bool) -> bool:
     return not ends.isdisjoint(passed)
 
 
-def _find_ways_back(graph: Json, system: str, via: str) -> set[tuple[str, str]]:
-    """Return the edges that lead back to a system from those activities of another one that its cases get to."""
-    home, away = ({it["id"] for it in graph["activities"] if it["system"] == name} for name in (system, via))
-    edges = [(it["source"], it["target"]) for it in graph["edges"]]
-    reached: set[str] = set()
-    found = home
-    while found := {target for source, target in edges if source in found and target in away} - reached:
-        reached |= found
-    return {(source, target) for source, target in edges if source in reached and target in home}
+def _find_ways_back(graph: Json, back: Json) -> set[tuple[str, str]]:
+    """Return the edges that mostly carry this return. The view counts returns by system, so this is an estimate."""
+    home, away = ({it["id"] for it in graph["activities"] if it["system"] == back[name]} for name in ("system", "via"))
+    inward = [it for it in graph["edges"] if it["target"] in away]
+    # How many of each activity's steps can have come from home, after ever more steps in the other system.
+    from_home: Counter[str] = Counter()
+    for _ in range(min(len(away), _MAX_STEPS_AWAY)):
+        before, from_home = from_home, Counter()
+        for it in inward:
+            from_home[it["target"]] += it["count"] if it["source"] in home else min(it["count"], before[it["source"]])
+    return {
+        (it["source"], it["target"])
+        for it in graph["edges"]
+        if it["target"] in home and 2 * min(from_home[it["source"]], back["count"]) >= it["count"]
+    }
 
 
 def _median_duration(variants: list[Json]) -> int | None:

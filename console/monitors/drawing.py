@@ -6,10 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import pairwise
 
-from console.labels import format_duration
 from console.monitors.discovery import END, START, Discovery
 from console.monitors.layout import ARROW_LENGTH, Edge, Node, Point, Route, lay_out
-from console.monitors.lettering import NAME_SIZE, NOTE_SIZE, measure, shorten, wrap
+from console.monitors.lettering import NAME_SIZE, NOTE_SIZE, format_wait, measure, shorten, wrap
 from console.workflows.page import Json
 from console.workflows.words import count_of
 
@@ -142,7 +141,7 @@ def _describe(activity: Json) -> str:
 
 
 def _label(path: Json) -> tuple[str, str]:
-    return f"{path['count']:,}", "" if path["typical_ms"] is None else f"· {format_duration(path['typical_ms'] / 1000)}"
+    return f"{path['count']:,}", "" if path["typical_ms"] is None else f"· {format_wait(path['typical_ms'])}"
 
 
 def _draw_arrow(path: Json, route: Route, most: int) -> Arrow:

@@ -33,8 +33,8 @@ class MonitorForm(forms.Form):
 
     name = forms.CharField(max_length=100, error_messages={"required": "Enter a name."})
     id = _code("ID", "For addresses and programs. By default it is made from the name.", "")
-    event_types = _choices("Types that the cluster has received")
-    type_patterns = _code("Types by pattern", "Separated by commas. A * stands for any text.", "shop.*")
+    event_types = _choices("Types")
+    type_patterns = _code("Types by pattern", "Separated by commas. A * is any text.", "shop.*")
     event_sources = _choices("Only from these sources")
     source_patterns = _code("Sources by pattern", "Without a source, events from all of them count.", "/shop/*")
     event_key = _code("Business key of an event", "An attribute, or a path such as data.order.id.", "subject")
@@ -44,7 +44,9 @@ class MonitorForm(forms.Form):
         help_text="They repeat the steps of its processes.",
     )
     processes = _choices("Deployed processes", "The processes that they call belong to the same case.")
-    variable_key = _code("Business key of an instance", "A variable, or a path within one.", "order.id")
+    variable_key = _code(
+        "Business key of an instance", "Needed with a process: a variable, or a path in one.", "order.id"
+    )
     end_activities = _choices("A case is complete after", "Without a choice, the monitor learns where cases end.")
 
     def __init__(self, data: Any, monitor: Json, seen: Mapping[str, Iterable[tuple[str, str]]]) -> None:

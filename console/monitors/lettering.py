@@ -10,6 +10,8 @@ from unicodedata import east_asian_width
 NAME_SIZE, NOTE_SIZE = 12, 11
 
 _LETTER_WIDTH = 0.6
+# Each unit with its milliseconds, and the least amount that is given in it.
+_UNITS = (("days", 86_400_000, 2), ("h", 3_600_000, 1), ("min", 60_000, 1), ("s", 1000, 1), ("ms", 1, 0))
 # An event's type has no spaces, so a line may also end after its punctuation.
 _WORD = re.compile(r"[^\s._/:-]*[\s._/:-]*")
 
@@ -36,6 +38,13 @@ def wrap(text: str, columns: int) -> list[str]:
             break
         first += word
     return [line for line in (first.rstrip(), shorten(text[len(first) :], columns)) if line]
+
+
+def format_wait(milliseconds: int) -> str:
+    """Format a duration with one unit, because each label widens the graph."""
+    unit, length = next((unit, length) for unit, length, least in _UNITS if milliseconds >= least * length)
+    amount = milliseconds / length
+    return f"{round(amount, 1 if amount < 10 else None):g} {unit}"
 
 
 def _count_columns(text: str) -> int:

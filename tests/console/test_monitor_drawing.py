@@ -7,7 +7,7 @@ import pytest
 
 from console.monitors.discovery import END, START, discover
 from console.monitors.drawing import draw_graph
-from console.monitors.lettering import shorten, wrap
+from console.monitors.lettering import format_wait, shorten, wrap
 
 
 def discovered(variants, ends="z", stuck="", returns=(), has_given_ends=True):
@@ -25,7 +25,7 @@ def discovered(variants, ends="z", stuck="", returns=(), has_given_ends=True):
         "case_count": sum(variants.values()),
         "activities": activities,
         "edges": [{"source": a, "target": b, "count": n, "typical_ms": 1000} for (a, b), n in edges.most_common()],
-        "returns": [{"system": system, "via": via} for system, via in returns],
+        "returns": [{"system": "lower", "via": "upper", "count": count} for count in returns],
     }
     listed = [
         {"activities": [{"id": name} for name in path], "case_count": count, "mean_ms": 1000 * (len(path) - 1)}
@@ -55,7 +55,7 @@ def test_a_process_without_a_complete_case_has_no_duration_and_no_end():
 
 
 def test_a_return_is_the_way_back_from_a_system_that_the_case_went_to():
-    found = discovered({"aBCz": 1, "Dz": 1}, returns=[("lower", "upper")])
+    found = discovered({"aBCz": 10, "Dz": 9, "aDz": 1}, returns=[11])
     assert pairs(it for it in found.paths if it["is_return"]) == {"Cz"}
 
 
@@ -75,7 +75,7 @@ def test_a_tangle_begins_without_its_rare_paths_and_is_never_drawn_whole():
 
 def test_a_busier_path_is_thicker_and_has_its_count_and_wait():
     arrows = draw_graph(discovered({"abz": 1200, "aaz": 1}), 0, lambda _: "").arrows
-    assert (arrows[0].count, arrows[0].wait, arrows[0].thickness) == ("1", "· 1.0 s", "1.0")
+    assert (arrows[0].count, arrows[0].wait, arrows[0].thickness) == ("1", "· 1 s", "1.0")
     assert (arrows[-1].count, arrows[-1].thickness) == ("1,201", "4.0")
 
 
@@ -91,6 +91,11 @@ def test_a_busier_path_is_thicker_and_has_its_count_and_wait():
 )
 def test_a_name_takes_at_most_two_lines(text, lines):
     assert wrap(text, 12) == lines
+
+
+def test_a_wait_has_one_unit():
+    waits = {0: "0 ms", 40: "40 ms", 4440: "4.4 s", 59_000: "59 s", 90_000: "1.5 min", 10**7: "2.8 h", 10**9: "12 days"}
+    assert {it: format_wait(it) for it in waits} == waits
 
 
 def test_a_text_that_fits_is_not_shortened():

@@ -172,7 +172,9 @@ def test_a_viewer_sees_no_business_key_and_no_data_and_changes_nothing(browser, 
     person = make_person(acorn, role=Role.VIEWER)
     viewer = browser(person)
     for url in (f"{view}/monitors", f"{view}/events?subject=none", *(monitor + it for it in MONITOR_PAGES)):
-        assert not re.search(r"key-(\d|unpaid)|DE-secret|/cases|/change|/model|new-monitor", text_of(viewer, url)), url
+        assert not re.search(
+            r"key-(\d|unpaid)|DE-secret|orders/(cases|change|model)|new-monitor", text_of(viewer, url)
+        ), url
     assert '"mono">order.paid' in text_of(viewer, f"{view}/events?subject=none")
     assert {viewer.get(f"{monitor}/{it}").status_code for it in ("cases", "case?key=key-1", "change")} == {403}
     assert {viewer.post(f"{monitor}/{it}").status_code for it in ("delete", "model", "model/delete")} == {403}

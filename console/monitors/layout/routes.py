@@ -19,7 +19,8 @@ _LINE_ROOM = 3
 _LABEL_SPACE = 8
 _LOOP_WIDTH = 24
 _LOOP_HEIGHT = 20
-# Edges meet a box this far from its corners and, if there is room, from each other.
+_CORNER_SPACE = 9
+# Edges meet a box this far from each other, if there is room.
 _PORT_SPACE = 14
 _MIN_GAP, _MAX_GAP = 3, 56
 
@@ -74,7 +75,8 @@ def _place_ports(boxes: list[Cell]) -> dict[tuple[Cell, Cell], float]:
     """Let each edge meet its box as directly as the other edges on that side allow."""
     ports = {}
     for box in boxes:
-        reach = max(box.left - _PORT_SPACE, 0)
+        # At a small node, such as a circle, all edges meet in the middle.
+        reach = box.left - _CORNER_SPACE if box.left > 2 * _CORNER_SPACE else 0
         for links in filter(None, (box.above, box.below)):
             cells = sorted((cell for cell, _ in links), key=lambda cell: cell.x)
             space = min(_PORT_SPACE, 2 * reach / len(cells))

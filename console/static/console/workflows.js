@@ -16,4 +16,10 @@
     const [outer, inner] = [frame, mark].map((element) => element.getBoundingClientRect());
     frame.scrollTo(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
   }
+
+  for (const start of document.querySelectorAll(".discovered .start")) {
+    const scroller = start.closest(".scroll");
+    const [outer, inner] = [scroller, start].map((element) => element.getBoundingClientRect());
+    scroller.scrollLeft = inner.left - outer.left - outer.width / 2;
+  }
 })();
