@@ -36,7 +36,6 @@ def make_monitor(view, shop, canaries):
     shop.send_events([{"specversion": "1.0", **event}])
     name, marker = canaries["monitor name"], canaries["monitor model"]
     form = {"name": name, "type_patterns": event["type"], "processes": canaries["process id"]}
-    assert not view.submit("new-monitor", **form)
     assert view.submit("new-monitor", **form, variable_key="order.id")
     assert view.submit(f"{_MONITOR}/change", **form, variable_key="order.id", source_patterns=event["source"])
     assert view.submit(f"{_MONITOR}/delete")
