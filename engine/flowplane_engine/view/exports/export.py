@@ -48,6 +48,11 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """The name of its kind."""
         return str(self.__struct_config__.tag)
 
+    @property
+    def since(self) -> int:
+        """The time before which it wants nothing of the history."""
+        return 0
+
     def clean(self, networks: Sequence[str]) -> Export:
         """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
         raise NotImplementedError

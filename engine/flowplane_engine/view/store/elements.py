@@ -23,8 +23,10 @@ MAX_VALUE_BYTES: Final = 64 * 1024
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
+# An activity that is compensated keeps the place of its first end.
 _END: Final = """
-UPDATE elements SET state = ?, ended_at = ?, end_distance = coalesce(end_distance, ?), end_rank = coalesce(end_rank, ?)
+UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
+    end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END
 WHERE key = ? AND ended_at IS NULL"""
 
 

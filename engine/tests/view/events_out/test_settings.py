@@ -3,8 +3,10 @@
 import json
 import subprocess
 import sys
+from contextlib import closing
 
 import pytest
+from flowplane_engine.view.store.database import open_database
 
 URL = {"url": "https://receiver.test/hidden"}
 KAFKA = {"kafka": {"bootstrap_servers": "kafka.test"}, "topic": "orders"}
@@ -48,6 +50,15 @@ def test_the_previous_release_finds_only_the_search_export_in_its_file(scenario,
     scenario.start()
     assert [it.name for it in tmp_path.iterdir()] == ["exports.json"]
     assert scenario.database.execute("SELECT count(*) FROM transitions").fetchone() == (0,)
+
+
+def test_a_file_of_the_previous_release_keeps_its_history(tmp_path):
+    with closing(open_database(tmp_path / "view.db")) as database:
+        database.execute("INSERT INTO elements (key) VALUES (7)")
+        for name in ("end_distance", "end_rank", "completed_at"):
+            database.execute(f"ALTER TABLE elements DROP COLUMN {name}")
+    with closing(open_database(tmp_path / "view.db")) as database:
+        assert database.execute("SELECT key, end_rank FROM elements").fetchall() == [(7, None)]
 
 
 def test_a_view_without_an_export_of_events_does_not_load_one():

@@ -124,6 +124,13 @@ def test_what_the_view_deletes_first_is_counted_as_lost(scenario, receiver):
     assert scenario.database.execute("SELECT count(*) FROM transitions").fetchone() == (0,)
 
 
+def test_history_is_lost_only_to_an_export_that_wants_it(scenario, receiver):
+    scenario.finish()
+    hooks = [Hook(scenario, receiver, includes_history=it) for it in (True, False)]
+    list(retention.make_room(scenario.database, 0, scenario.now))
+    assert [scenario.describe(hook.export)["lost_count"] for hook in hooks] == [1, 0]
+
+
 def test_an_instance_that_ends_in_a_gap_of_the_log_has_an_end(scenario, receiver):
     hook = Hook(scenario, receiver)
     key = scenario.start()

@@ -37,6 +37,11 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     includes_history: bool = False
     secret: str = ""
 
+    @property
+    def since(self) -> int:
+        """Its creation, unless it includes the history."""
+        return 0 if self.includes_history else self.created_at
+
     def clean(self, networks: Sequence[str]) -> EventsExport:
         """Raises `ValueError`."""
         destination = self.destination.clean(networks)
@@ -61,8 +66,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         """Send transitions to the topic or the webhook."""
         from flowplane_engine.view.exports.transitions.feed import TransitionFeed  # noqa: PLC0415
 
-        since = 0 if self.includes_history else self.created_at
-        feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=since)
+        feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=self.since)
         return feed, self._make_sender(self._name_source(view.settings), view.settings.networks)
 
     def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:

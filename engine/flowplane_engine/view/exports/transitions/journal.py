@@ -40,10 +40,13 @@ DELETE FROM transitions WHERE instance = new.instance AND key = new.scope AND ti
     "'set', new.instance, new.scope, (SELECT step FROM elements WHERE key = new.scope), new.changed_at, new.name, "
     "new.value"
 )
-_FORGET: Final = f"""
+_COUNT_LOSS: Final = f"""
 UPDATE transition_positions SET lost_count = lost_count + 1
-WHERE (source < {COPIED} AND row < old.key) OR change < (SELECT max(number) FROM transitions WHERE instance = old.key);
-DELETE FROM transitions WHERE instance = old.key;"""
+WHERE id = '{{export.id}}' AND (
+    (source < {COPIED} AND row < old.key AND old.ended_at >= {{export.since}})
+    OR change < (SELECT max(number) FROM transitions WHERE instance = old.key)
+);"""
+_FORGET: Final = "DELETE FROM transitions WHERE instance = old.key;"
 _WARN: Final = """
 UPDATE transition_positions SET error_at = strftime('%s') * 1000,
     error = 'The view was rebuilt before all events were sent. Those that the log no longer had are lost.'
@@ -62,7 +65,6 @@ _TRIGGERS: Final = [
         "UPDATE OF ended_at ON incidents WHEN old.ended_at IS NULL",
         _AT_STEP.format(change="'resolved'", time="new.ended_at"),
     ),
-    ("DELETE ON instances", _FORGET),
 ]
 _VARIABLE_TRIGGERS: Final = [("INSERT ON variables", _SET), ("UPDATE ON variables", _SET)]
 
@@ -78,7 +80,9 @@ class TransitionJournal(Journal):
     CREATE INDEX IF NOT EXISTS transitions_by_instance ON transitions (instance, time);"""
 
     def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
-        return _TRIGGERS + (_VARIABLE_TRIGGERS if any(export.includes_variables for export in exports) else [])
+        deleting = "".join(_COUNT_LOSS.format(export=export) for export in exports) + _FORGET
+        wants_variables = any(export.includes_variables for export in exports)
+        return [*_TRIGGERS, ("DELETE ON instances", deleting), *(_VARIABLE_TRIGGERS if wants_variables else ())]
 
     def _begin_again(self, mark: str) -> None:
         self.database.execute(_WARN)
