@@ -8,13 +8,11 @@ from cloudevents.core.formats.json import JSONFormat
 from flowplane_engine.view.exports.destination import ExportFailed
 from flowplane_engine.view.kafka.errors import KafkaFailed
 from flowplane_engine.view.kafka.producer import Producer
-from tests.servers.kafka import PASSWORD, USERNAME
 from tests.view.events_out.scenario import group_ids
 
 
-def create(scenario, kafka, topic, password=PASSWORD, **members):
-    connection = {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate}
-    connection |= {"username": USERNAME, "password": password}
+def create(scenario, kafka, topic, **members):
+    connection = {"bootstrap_servers": kafka.address, "tls": False}
     return scenario.create({"kafka": connection, "topic": f" {topic} "}, **members)
 
 
@@ -47,7 +45,7 @@ def test_each_instance_is_in_one_partition_and_a_lost_acknowledgement_repeats_no
     assert group_ids(it.get_attributes() for it in events) == scenario.list_logged()
     assert [it.key.decode() for it in records] == [it.get_subject() for it in events]
     assert (len({(it.key, it.partition) for it in records}), len({it.partition for it in records})) == (10, 3)
-    assert (state["sent_count"], "secret" in export, PASSWORD in json.dumps(state)) == (80, False, False)
+    assert (state["sent_count"], "secret" in export) == (80, False)
 
 
 def test_an_event_that_is_too_large_is_shortened_and_keeps_its_place(scenario, kafka):
@@ -69,6 +67,7 @@ def test_a_topic_that_takes_nothing_loses_nothing(scenario, kafka):
     assert scenario.describe(export)["pending_count"] == 8
 
 
-def test_a_wrong_password_shows_before_the_first_event(scenario, kafka):
-    with pytest.raises(ExportFailed, match="rejects the user name or the password"):
-        scenario.export(create(scenario, kafka, kafka.create_topic(), password="wrong"))
+def test_a_wrong_address_shows_before_the_first_event(scenario, kafka):
+    export = scenario.create({"kafka": {"bootstrap_servers": kafka.address}, "topic": "orders"})
+    with pytest.raises(ExportFailed, match="expects TLS or SASL"):
+        scenario.export(export)

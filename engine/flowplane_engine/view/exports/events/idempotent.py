@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
 _TOO_LARGE: Final = (10, 18)
 # The broker has other numbers for this producer, or has forgotten it.
 _OUT_OF_STEP: Final = (45, 46, 47, 59)
+# A broker that has just started fetches its first ids for producers.
+_LOADING: Final = 14
+_LOADING_PAUSES: Final = (0, 0.2, 1, 3, 10)
 # Half of what the protocol's field can hold.
 _MAX_SEQUENCE: Final = 2**30
 
@@ -60,7 +64,11 @@ class IdempotentProducer(Producer):
         return 0
 
     async def _register(self, topic: str) -> tuple[int, int]:
-        response = await self._ask_any(InitProducerIdRequest(None, 0))
+        for seconds in _LOADING_PAUSES:
+            await asyncio.sleep(seconds)
+            response = await self._ask_any(InitProducerIdRequest(None, 0))
+            if response.error_code != _LOADING:
+                break
         check_code(response.error_code, topic)
         return response.producer_id, response.producer_epoch
 

@@ -87,7 +87,9 @@ def _place_ends(instance: int, rows: list[_Row], starts: _Starts) -> Iterator[tu
             continue
         if row.ended_after is None or row.end_rank is None:
             place = _Place(max(row.key, starts.find_last_before(row.ended_at)), row.ended_at, (-1,), -row.key)
-            place = max(place, inner_ends.get(row.key, place)._replace(outwards=-row.key))
+            # The handler of a compensation is inside of an activity that has ended before.
+            if (inner := inner_ends.get(row.key)) and inner.time <= row.ended_at:
+                place = max(place, inner._replace(outwards=-row.key))
         else:
             # The key may be another instance's.
             rank = row.ended_after, row.end_rank
