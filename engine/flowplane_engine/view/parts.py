@@ -9,11 +9,13 @@ from flowplane_engine.view.events.commits import GroupCommits
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
+from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.sources.sources import Sources, Surroundings
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.store.database import transaction
 
 if TYPE_CHECKING:
     import sqlite3
@@ -44,7 +46,14 @@ class View:
         self.exports = Exports(database, self.follower, settings)
         self.sources = Sources(Surroundings(self.events, self.follower, settings, send_command))
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
+        self.comparisons = Comparisons(settings)
         self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
+
+    def delete_cases(self, before: int) -> bool:
+        """Delete some of each monitor's cases that got no step from this time on. Return whether there were any."""
+        trackers = self.monitors.open().read_all().values() if self.monitors.definitions else ()
+        with transaction(self.events.database):
+            return sum(tracker.cases.delete_some(before) for tracker in trackers) > 0
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
