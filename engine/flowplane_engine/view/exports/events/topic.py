@@ -35,7 +35,7 @@ class TopicSender(Sender):
         return False
 
     async def close(self) -> None:
-        """End the connections to the brokers."""
+        """End the connections to Kafka."""
         self._producer.close()
 
     def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:

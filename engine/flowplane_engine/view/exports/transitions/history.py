@@ -52,7 +52,7 @@ class _Starts:
 
     def __init__(self, rows: list[_Row]) -> None:
         self._keys = [row.key for row in rows]
-        # The engine's clock may have been set back.
+        # The engine's clock may have jumped backwards.
         self._times = list(accumulate((row.started_at for row in rows), max))
 
     def find_last_up_to(self, key: int) -> int:
