@@ -13,6 +13,7 @@ from flowplane_engine.view import protocol
 from flowplane_engine.view.api.service import answer, answer_events
 from flowplane_engine.view.channel import Channel
 from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.exports.traces.export import find_tracing
 from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
@@ -69,7 +70,8 @@ class ViewProcess:
         match request:
             case Progress():
                 positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
-                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention))
+                tracing = find_tracing(view.exports.list_all(), self._settings.cluster)
+                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention, tracing))
             case Sightings():
                 self._store_sightings(request, progress)
                 return protocol.encode(Answer(HTTPStatus.OK))
