@@ -53,6 +53,9 @@ class Kafka:
         async def create(topic):
             async with self.admin() as admin:
                 await admin.create_topics([NewTopic(topic, partitions, 1, topic_configs=config)])
+            # The broker leads the partitions only a moment later, and the consumer waits for that.
+            async with AIOKafkaConsumer(bootstrap_servers=self.address) as consumer:
+                await consumer.end_offsets([TopicPartition(topic, number) for number in range(partitions)])
             return topic
 
         return asyncio.run(create(f"topic-{next(self._numbers)}"))

@@ -38,6 +38,12 @@ logging.getLogger("aiokafka").setLevel(logging.CRITICAL + 1)
 
 
 class _Connection(AIOKafkaConnection):  # type: ignore[misc]
+    def close(self, *arguments: object, **options: object) -> None:
+        # An orderly end of TLS waits for the broker, and nothing that is worth waiting for is left.
+        if self._writer is not None:
+            self._writer.transport.abort()
+        super().close(*arguments, **options)
+
     @staticmethod
     async def _read(reference: weakref.ref[_Connection]) -> None:
         # As in aiokafka, but with a limit: the greeting of another kind of server reads as a size of gigabytes.
