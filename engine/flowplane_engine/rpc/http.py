@@ -33,8 +33,10 @@ class HttpHead:
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
         """Return the head of a request whose header names are in lower case."""
-        values = (fields.get(name, b"") for name in (b"authorization", b"content-type", b"origin", b"traceparent"))
-        return cls(*(text.decode("latin-1") for text in (method, target, *values)), event_headers=_find_event(fields))
+        names = b"authorization", b"content-type", b"origin", b"traceparent"
+        authorization, content_type, origin, traceparent = (fields.get(name, b"").decode("latin-1") for name in names)
+        request = method.decode("latin-1"), target.decode("latin-1")
+        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields))
 
 
 def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:

@@ -16,7 +16,7 @@ from tests.view.client import find_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
 
 TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
-COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counted")
+COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counting")
 
 
 def to_body(value, key=None, headers=None, **rule):
