@@ -10,7 +10,7 @@ class KafkaForm(forms.Form):
 
     bootstrap_servers = forms.CharField(
         max_length=2000,
-        help_text="One or more, separated by commas. They and all brokers need public addresses.",
+        help_text="One or more, separated by commas. Each broker needs a public address.",
         widget=forms.TextInput(attrs={"autocomplete": "off", "placeholder": "kafka.example.com:9092"}),
         error_messages={"required": "Enter a server."},
     )
@@ -24,7 +24,7 @@ class KafkaForm(forms.Form):
         label="CA certificate",
         max_length=20_000,
         required=False,
-        help_text="In PEM, if no public authority has signed the brokers’ certificates.",
+        help_text="In PEM, if no public authority has signed the server’s certificate.",
         widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
     )
     username = forms.CharField(
@@ -38,5 +38,5 @@ class KafkaForm(forms.Form):
         label="SASL mechanism",
         choices=[("", "PLAIN"), ("SCRAM-SHA-256", "SCRAM-SHA-256"), ("SCRAM-SHA-512", "SCRAM-SHA-512")],
         required=False,
-        help_text="How the brokers check the user name and password.",
+        help_text="How Kafka checks the user name and password.",
     )

@@ -59,9 +59,9 @@ class KafkaClient:
         if time.monotonic() < self._fresh_until:
             return
         response = await self._ask_any(MetadataRequest(self._topics, may_create))
-        brokers = {node: (host, port) for node, host, port, *_ in response.brokers}
+        by_id = {node: (host, port) for node, host, port, *_ in response.brokers}
         leaders = {
-            Partition(topic, number): brokers.get(leader)
+            Partition(topic, number): by_id.get(leader)
             for _, topic, *_, partitions in response.topics
             for _, number, leader, *_ in partitions
         }

@@ -1,4 +1,4 @@
-"""Connects to brokers, at addresses that it has checked.
+"""Connects to a broker, at an address that it has checked.
 
 aiokafka's consumer and producer connect to whatever a broker advertises, and only log why that fails. So this package
 uses the layer below them: aiokafka's connections, requests and record batches.

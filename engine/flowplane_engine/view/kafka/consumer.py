@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.kafka.connections import Broker
 
-# Of all brokers together. Each sends at least one batch, even if that is larger.
+# For one round. Each broker sends at least one batch, even if that is larger.
 _FETCH_BYTES: Final = 1024 * 1024
 _WAIT_MS: Final = 500
 _OUT_OF_RANGE: Final = 1

@@ -192,7 +192,7 @@ class Reader(ABC):
                 tally.skip(partition, offset, "The record's batch cannot be unpacked.")
         elif part.is_out_of_range:
             first = resumed = (await self._consumer.find_offsets([partition], Edge.EARLIEST))[partition]
-            # Beyond the end, the topic was created anew or has lost its newest records.
+            # Beyond the end, the topic was created again or has lost its newest records.
             if offset > first and self.source.start == "latest":
                 resumed = (await self._consumer.find_offsets([partition], Edge.LATEST))[partition]
             with self.position.advancing({partition: resumed}) as tally:
