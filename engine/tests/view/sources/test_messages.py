@@ -83,7 +83,7 @@ def test_events_start_and_continue_an_instance_once(client, kafka):
 
 
 def test_a_message_that_the_engine_rejects_is_skipped(client, kafka):
-    kafka.send(topic := kafka.create_topic(), b'{"a":' * 200 + b"1" + b"}" * 200, b"{}")
+    kafka.send(topic := kafka.create_topic(), b'{"a":' * 250 + b"1" + b"}" * 250, b"{}")
     source = client.wait_for(client.add(topic, message={"name": "deep"}, start="earliest"), taken_count=1)
     assert "The engine rejects the message" in source["skips"][0]["reason"]
 
