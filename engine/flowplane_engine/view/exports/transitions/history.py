@@ -52,7 +52,7 @@ class _Starts:
 
     def __init__(self, rows: list[_Row]) -> None:
         self._keys = [row.key for row in rows]
-        # The engine's clock may have been set back.
+        # The engine's clock may have jumped backwards.
         self._times = list(accumulate((row.started_at for row in rows), max))
 
     def find_last_up_to(self, key: int) -> int:
@@ -87,7 +87,9 @@ def _place_ends(instance: int, rows: list[_Row], starts: _Starts) -> Iterator[tu
             continue
         if row.ended_after is None or row.end_rank is None:
             place = _Place(max(row.key, starts.find_last_before(row.ended_at)), row.ended_at, (-1,), -row.key)
-            place = max(place, inner_ends.get(row.key, place)._replace(outwards=-row.key))
+            # The handler of a compensation is inside of an activity that has ended before.
+            if (inner := inner_ends.get(row.key)) and inner.time <= row.ended_at:
+                place = max(place, inner._replace(outwards=-row.key))
         else:
             # The key may be another instance's.
             rank = row.ended_after, row.end_rank
