@@ -1,5 +1,6 @@
 """The pages of monitors in a real browser, from the request that the empty page offers to a stuck case."""
 
+import os
 import subprocess
 
 from playwright.sync_api import expect
@@ -13,7 +14,8 @@ def walk_monitors(ada, checker, shop, cluster_id, folder):
     (folder / "cluster.env").write_text(ada.create_credential("events"))
     ada.open(f"{view}/monitors")
     checker.check()
-    subprocess.run(["sh", "-ec", page.locator("#event-request").inner_text()], cwd=folder, check=True, timeout=120)
+    request, bare = page.locator("#event-request").inner_text(), {"PATH": os.environ["PATH"], "HOME": str(folder)}
+    subprocess.run(["sh", "-ec", request], cwd=folder, env=bare, check=True, timeout=120)
     page.get_by_role("link", name="Create monitor").click()
     page.get_by_label("Name").fill("First")
     page.get_by_label("shop.order.placed").check()
