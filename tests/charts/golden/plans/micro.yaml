@@ -176,6 +176,18 @@ spec:
     ports:
     - port: 443
       protocol: TCP
+    - port: 4318
+      protocol: TCP
+    - port: 9092
+      protocol: TCP
+    - port: 9093
+      protocol: TCP
+    - port: 9094
+      protocol: TCP
+    - port: 9096
+      protocol: TCP
+    - port: 9411
+      protocol: TCP
 ---
 apiVersion: v1
 kind: Secret
