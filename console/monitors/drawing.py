@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from console.monitors.discovery import END, START, Discovery
-from console.monitors.layout import ARROW_LENGTH, Edge, Node, Point, Route, lay_out
+from console.monitors.layout import ARROW_LENGTH, Edge, GraphNode, Point, Route, lay_out
 from console.monitors.lettering import NAME_SIZE, NOTE_SIZE, format_wait, measure, shorten, wrap
 from console.workflows.page import Json
 from console.workflows.words import count_of
@@ -39,7 +39,7 @@ class Box:
     """An activity."""
 
     corner: Point
-    node: Node
+    node: GraphNode
     style: str
     texts: list[Text]
     title: str
@@ -60,7 +60,7 @@ class Arrow:
 
 
 @dataclass(frozen=True, slots=True)
-class Drawing:
+class GraphPicture:
     """A whole picture. `start` and `end` are the corners of its circles, and it has no end while no case has one."""
 
     boxes: list[Box]
@@ -74,19 +74,21 @@ class Drawing:
     hidden_count: int
 
 
-def draw_graph(discovery: Discovery, percentage: int, link: Callable[[Json], str]) -> Drawing:
+def draw_graph(discovery: Discovery, percentage: int, link: Callable[[Json], str]) -> GraphPicture:
     """Draw what at least this percentage of the cases do. `link` gives an activity's address, or ""."""
     activities, paths = discovery.select(percentage)
     width = max((_measure_box(it) for it in activities), default=0)
     texts = {it["id"]: _write_box(it, width) for it in activities}
-    nodes = {name: Node(name, width, lines[-1].y + 10) for name, lines in texts.items()}
+    nodes = {name: GraphNode(name, width, lines[-1].y + 10) for name, lines in texts.items()}
     edges = {
         Edge(it["source"], it["target"], it["count"], measure(" ".join(_label(it)), NOTE_SIZE)): it for it in paths
     }
-    layout = lay_out([Node(START, _CIRCLE, _CIRCLE), *nodes.values(), Node(END, _CIRCLE, _CIRCLE)], list(edges))
+    layout = lay_out(
+        [GraphNode(START, _CIRCLE, _CIRCLE), *nodes.values(), GraphNode(END, _CIRCLE, _CIRCLE)], list(edges)
+    )
     most = max((it["count"] for it in paths), default=1)
     outer_width, outer_height = layout.width + 2 * _MARGIN, layout.height
-    return Drawing(
+    return GraphPicture(
         boxes=[
             Box(layout.corners[it["id"]], nodes[it["id"]], _style(it), texts[it["id"]], _describe(it), link(it))
             for it in sorted(activities, key=lambda it: layout.corners[it["id"]][::-1])

@@ -6,7 +6,7 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from console.monitors.discovery import END, PERCENTAGES, START, Discovery, discover
-from console.monitors.drawing import Drawing, draw_graph
+from console.monitors.drawing import GraphPicture, draw_graph
 from console.samples import EVENT_REQUEST
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning.errors import NoView
@@ -67,7 +67,7 @@ def _show(page: ViewPage, monitor: Json, percentage: int | None = None) -> Json:
     return {"monitor": monitor, "discovery": discovery, "drawing": drawing, "percentage": percentage}
 
 
-def _draw(page: ViewPage, monitor_id: str, discovery: Discovery, percentage: int) -> Drawing:
+def _draw(page: ViewPage, monitor_id: str, discovery: Discovery, percentage: int) -> GraphPicture:
     def link(activity: Json) -> str:
         if Permission.VARIABLES_READ not in page.actor.permissions:
             return ""

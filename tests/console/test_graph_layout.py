@@ -5,14 +5,14 @@ from itertools import combinations, pairwise
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from console.monitors.layout import LABEL_HEIGHT, Edge, Node, lay_out
+from console.monitors.layout import LABEL_HEIGHT, Edge, GraphNode, lay_out
 
 
 def arrange(text):
     """Lay out edges such as "s>a:10", where s is the start and e the end."""
     edges = [Edge(word[0], word[2], int(word[4:] or 1), 60) for word in text.split()]
     inner = sorted({name for edge in edges for name in (edge.source, edge.target)} - {"s", "e"})
-    return lay_out([Node(name, 160, 44) for name in ("s", *inner, "e")], edges)
+    return lay_out([GraphNode(name, 160, 44) for name in ("s", *inner, "e")], edges)
 
 
 def from_top(layout):
@@ -36,7 +36,7 @@ def count_crossings(layout):
 
 @st.composite
 def graphs(draw):
-    nodes = [Node(str(it), 2 * draw(st.integers(12, 120)), draw(st.integers(24, 60))) for it in range(10)]
+    nodes = [GraphNode(str(it), 2 * draw(st.integers(12, 120)), draw(st.integers(24, 60))) for it in range(10)]
     ids = st.sampled_from([node.id for node in nodes])
     pairs = draw(st.lists(st.tuples(ids, ids), max_size=30, unique=True))
     return nodes, [Edge(*pair, draw(st.integers(0, 1000)), draw(st.integers(0, 120))) for pair in pairs]

@@ -9,7 +9,7 @@ Point: TypeAlias = tuple[int, int]
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
+class GraphNode:
     """A box."""
 
     id: str
@@ -39,7 +39,7 @@ class Route:
 
 
 @dataclass(frozen=True, slots=True)
-class Layout:
+class GraphLayout:
     """The top left corner of each node by its id, and the route of each edge."""
 
     corners: dict[str, Point]
@@ -55,7 +55,7 @@ class Cell:
     row: int
     left: float
     right: float
-    node: Node | None = None
+    node: GraphNode | None = None
     x: float = 0
     above: list[tuple[Cell, float]] = field(default_factory=list)
     below: list[tuple[Cell, float]] = field(default_factory=list)

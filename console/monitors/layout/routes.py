@@ -8,7 +8,7 @@ from itertools import pairwise
 from math import ceil, sqrt
 
 from console.monitors.layout.columns import place_cells
-from console.monitors.layout.graph import Cell, Edge, Layout, Node, Point, Route, Rows
+from console.monitors.layout.graph import Cell, Edge, GraphLayout, GraphNode, Point, Route, Rows
 from console.monitors.layout.order import order_rows
 from console.monitors.layout.ranks import rank_nodes
 
@@ -33,7 +33,7 @@ class _Grid:
     ports: dict[tuple[Cell, Cell], float]
 
 
-def lay_out(nodes: Sequence[Node], edges: Sequence[Edge]) -> Layout:
+def lay_out(nodes: Sequence[GraphNode], edges: Sequence[Edge]) -> GraphLayout:
     """Return the layout. The first node is at the top and the last at the bottom, so there must be at least two."""
     ranks = rank_nodes([node.id for node in nodes], edges)
     boxes = {node.id: Cell(2 * ranks[node.id], node.width / 2, node.width / 2, node) for node in nodes}
@@ -53,7 +53,7 @@ def lay_out(nodes: Sequence[Node], edges: Sequence[Edge]) -> Layout:
     corners = {name: (round(box.x - box.left), _span(box, grid)[0]) for name, box in boxes.items()}
     routes = {edge: _route(chain, grid) for edge, chain in chains.items()}
     routes |= {edge: _route_loop(boxes[edge.source], grid) for edge in loops}
-    return Layout(corners, routes, ceil(max(cell.x + cell.right for cell in cells)), grid.bands[-1][1])
+    return GraphLayout(corners, routes, ceil(max(cell.x + cell.right for cell in cells)), grid.bands[-1][1])
 
 
 def _link(edge: Edge, boxes: dict[str, Cell]) -> list[Cell]:
