@@ -54,7 +54,7 @@ def test_a_process_without_a_complete_case_has_no_duration_and_no_end():
     assert (found.typical_ms, draw_graph(found, 0, lambda _: "").end) == (None, None)
 
 
-def test_a_return_is_the_way_back_from_a_system_that_the_case_went_to():
+def test_a_return_is_the_path_home_from_a_system_that_the_case_went_to():
     found = discovered({"aBCz": 10, "Dz": 9, "aDz": 1}, returns=[11])
     assert pairs(it for it in found.paths if it["is_return"]) == {"Cz"}
 
