@@ -55,7 +55,8 @@ class CaseQuery(ListQuery):
 class StepQuery(Query):
     """Which case is meant."""
 
-    key = serializers.CharField(help_text="Its business key.", trim_whitespace=False)
+    # The view refuses a request without it, after the caller's right to the cluster has been checked.
+    key = _text("Its business key, which must be given.", trim_whitespace=False)
 
 
 class MonitorDefinition(StrictSerializer):
