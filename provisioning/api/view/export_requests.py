@@ -94,7 +94,12 @@ NEW_EXPORTS: dict[str, type[StrictSerializer]] = {
 }
 
 
-class ExportKind(serializers.Serializer[Any]):
+class ExportKind(StrictSerializer):
     """Tells which of the requests a body is."""
 
     kind = serializers.ChoiceField(list(NEW_EXPORTS))
+
+    def get_fields(self) -> dict[str, serializers.Field[Any, Any, Any, Any]]:
+        """Let the members of every kind pass, so that a misspelt `kind` is named as unknown."""
+        names = (name for request in NEW_EXPORTS.values() for name in request().fields)
+        return {name: serializers.JSONField(required=False, allow_null=True) for name in names} | super().get_fields()
