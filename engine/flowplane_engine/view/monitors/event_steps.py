@@ -5,15 +5,17 @@ from __future__ import annotations
 import fnmatch
 import re
 import zlib
-from functools import lru_cache
-from typing import TYPE_CHECKING, Final
+from functools import lru_cache, partial
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.view.monitors.cases import Step
-from flowplane_engine.view.monitors.keys import find_key, split_path, to_key
+from flowplane_engine.view.monitors.keys import find_attribute, find_key, split_path, to_key
 from flowplane_engine.view.monitors.names import EVENT, Activity
 from flowplane_engine.view.store.database import transaction
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.monitors.cases import Cases
     from flowplane_engine.view.monitors.definition import Monitor
@@ -40,9 +42,8 @@ class EventSteps:
         self._types = _compile(monitor.event_types)
         self._sources = _compile(monitor.event_sources)
         self._ignored_sources = () if monitor.includes_own_events else (own_source,)
-        is_column = monitor.event_key in _KEY_COLUMNS
-        self._key_path = None if is_column else split_path(monitor.event_key)
-        self._query = _NEXT.format(key=monitor.event_key if is_column else "content")
+        column, self._find_key = _locate_key(monitor.event_key)
+        self._query = _NEXT.format(key=column)
         self._classify = lru_cache(maxsize=1000)(self._match)
 
     @property
@@ -73,12 +74,12 @@ class EventSteps:
         return position
 
     def _read(self, position: int, last: int) -> tuple[list[Step], int]:
-        steps, keyless_count, path = [], 0, self._key_path
+        steps, keyless_count = [], 0
         rows = self._cases.database.execute(self._query, (position, last)).fetchall()
         for number, source, event_type, time, received_at, value in rows:
             if (match := self._classify(source, event_type)) is None:
                 continue
-            if (key := find_key(value, path) if path else to_key(value)) is None:
+            if (key := self._find_key(value)) is None:
                 keyless_count += 1
             else:
                 steps.append(Step(key, time, match[1], number, match[0], source, received_at))
@@ -92,6 +93,14 @@ class EventSteps:
         # Neither the arrival nor the id decides between equal times, so all cases get the same order.
         rank = -1 - zlib.crc32(f"{event_type} {source}".encode())
         return Activity(event_type, event_type, EVENT), rank
+
+
+def _locate_key(event_key: str) -> tuple[str, Callable[[Any], str | None]]:
+    """Return the column that has an event's business key, and the function that finds it there."""
+    if event_key in _KEY_COLUMNS:
+        return event_key, to_key
+    members = split_path(event_key)
+    return "content", partial(find_key, members=members) if members[1:] else partial(find_attribute, name=event_key)
 
 
 def _compile(patterns: tuple[str, ...]) -> re.Pattern[str]:

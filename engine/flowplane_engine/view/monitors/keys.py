@@ -44,6 +44,11 @@ def find_key(document: bytes | str, members: list[str | int]) -> str | None:
     return to_key(value)
 
 
+def find_attribute(event: bytes, name: str) -> str | None:
+    """Return the key in a stored event's attribute. CloudEvents forbids capitals in its name, but senders use them."""
+    return next((to_key(value) for member, value in _decode(event).items() if member.lower() == name), None)
+
+
 def to_key(value: Any) -> str | None:
     """Return the key that a value stands for. Systems write the same one as 17, 17.0 and "17"."""
     if isinstance(value, float) and value.is_integer():

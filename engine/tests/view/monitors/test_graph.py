@@ -104,6 +104,13 @@ def test_a_new_monitor_takes_the_earlier_events_that_match(tmp_path, definition,
     assert scenario.case_keys() == keys
 
 
+def test_an_attribute_with_capitals_is_found(tmp_path):
+    scenario = MonitorScenario(tmp_path)
+    scenario.define(event_key="orderId")
+    scenario.send(scenario.event(None, "a", orderId=7), scenario.event(None, "a", orderid=8), scenario.event(9, "a"))
+    assert scenario.case_keys() == ["7", "8"]
+
+
 @pytest.mark.parametrize("cluster", ["cl_1", "/data"])
 def test_the_clusters_own_events_count_only_if_asked_for(tmp_path, cluster):
     scenario = MonitorScenario(tmp_path, cluster=cluster)
