@@ -18,6 +18,8 @@ _DELETED_AT_ONCE: Final = 4000
 
 _FIND: Final = "SELECT number, step_count FROM monitor_cases WHERE monitor = ? AND key = ?"
 _CREATE: Final = "INSERT INTO monitor_cases (monitor, key) VALUES (?, ?) RETURNING number, step_count"
+_TRUNCATE: Final = """
+UPDATE monitor_cases SET is_truncated = 1, changed_at = max(coalesce(changed_at, 0), ?) WHERE number = ?"""
 _OLDEST: Final = f"""
 SELECT number, first_at FROM (
     SELECT number, first_at, sum(step_count) OVER (ORDER BY changed_at, number) AS steps FROM (
@@ -85,17 +87,19 @@ class Cases:
 
     def _admit(self, steps: Sequence[Step], touched: dict[int, Touched]) -> list[tuple[int | None, ...]]:
         """Return the rows of the steps that are within the limits, and note their cases."""
-        names, rows, truncated = Names(self.database, self.monitor), list[tuple[int | None, ...]](), set()
+        names, rows, truncated = Names(self.database, self.monitor), list[tuple[int | None, ...]](), []
         cases = dict[str, tuple[int, int]]()
         for key, time, rank, origin, activity, system, known_at, instance in steps:
             number, step_count = cases.get(key) or self._open(key)
-            _touch(touched, number, time, known_at)
+            # A full case may get steps for ever, and counting it again is slow.
+            if step_count < MAX_STEPS:
+                _touch(touched, number, time, known_at)
             if step_count < MAX_STEPS and (activity_number := names.add_activity(activity)) is not None:
                 rows.append((number, time, rank, origin, activity_number, names.add_system(system), instance))
                 cases[key] = number, step_count + 1
             else:
-                truncated.add(number)
-        self.database.executemany("UPDATE monitor_cases SET is_truncated = 1 WHERE number = ?", zip(truncated))
+                truncated.append((known_at, number))
+        self.database.executemany(_TRUNCATE, truncated)
         return rows
 
     def _open(self, key: str) -> tuple[int, int]:

@@ -141,6 +141,19 @@ def test_what_exceeds_a_limit_is_left_out_and_counted(scenario):
     assert scenario.path(1) == ["new"]
 
 
+def test_a_full_case_is_not_read_again_but_stays_while_its_events_come(scenario):
+    scenario.send_cases(["sensor"], *["tick"] * MAX_STEPS, ago=DAY)
+    scenario.catch_up()
+    scenario.wait(60 * DAY)
+    scenario.send_cases(["sensor"], "tick", ago=0)
+    instructions = []
+    scenario.view.events.database.set_progress_handler(lambda: instructions.append(1), 1)
+    scenario.catch_up()
+    assert len(instructions) < 4 * MAX_STEPS
+    scenario.wait(60 * DAY)
+    assert [it["is_truncated"] for it in scenario.show("cases")["items"]] == [True]
+
+
 def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
     scenario.send_cases(["old", "going on"], "placed", "paid", ago=20)
     scenario.wait(60)
