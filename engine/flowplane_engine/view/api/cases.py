@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.view.api.monitors import describe_progress, find_tracker
 from flowplane_engine.view.api.request import Input, Key, Scope, not_found
 from flowplane_engine.view.api.rows import Listing, Page, read_rows
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
     from flowplane_engine.view.monitors.tracker import Tracker
     from flowplane_engine.view.stalls.stall import Stall
 
+# A page of long variants ends early, so that it fits into an answer.
+_MAX_PAGE_BYTES: Final = 2 * 1024 * 1024
 _VARIANT: Final = """
 SELECT CAST(id AS TEXT) AS id, activities, count AS case_count, total_ms / count AS mean_ms FROM monitor_variants
 WHERE id = ?"""
@@ -50,10 +54,19 @@ def _list_variants(request: ViewRequest) -> Json:
     page, tracker = request.read_query(Page), find_tracker(request)
     listing = Listing("monitor_variants", ("count", "id"), is_descending=True)
     listing.require("monitor = ?", tracker.number)
-    variants, names = listing.read(tracker.database, page, _VARIANT), tracker.read_names()
-    for item in variants["items"]:
-        item["activities"] = [_name(names, number) for number in split_numbers(item["activities"])]
+    variants = listing.read(tracker.database, page, _VARIANT)
+    _name_activities(tracker.read_names(), variants)
     return {**variants, "case_count": read_totals(tracker, request.now)["case_count"], **describe_progress(tracker)}
+
+
+def _name_activities(names: Names, page: Json) -> None:
+    size = 0
+    for count, item in enumerate(page["items"], 1):
+        item["activities"] = [_name(names, number) for number in split_numbers(item["activities"])]
+        size += len(msgspec.json.encode(item))
+        if size > _MAX_PAGE_BYTES and count < len(page["items"]):
+            page |= {"items": page["items"][:count], "next_cursor": f"{item['case_count']}_{item['id']}"}
+            return
 
 
 def _list_cases(request: ViewRequest) -> Json:

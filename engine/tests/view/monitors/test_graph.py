@@ -154,6 +154,15 @@ def test_a_full_case_is_not_read_again_but_stays_while_its_events_come(scenario)
     assert [it["is_truncated"] for it in scenario.show("cases")["items"]] == [True]
 
 
+def test_a_page_of_long_variants_ends_early(scenario):
+    for shorter in range(7):
+        scenario.send_cases([shorter], *["x" * 1000] * (MAX_STEPS - shorter), ago=DAY)
+    pages = [scenario.show("variants")]
+    while pages[-1]["next_cursor"]:
+        pages.append(scenario.show("variants", cursor=pages[-1]["next_cursor"]))
+    assert sorted(MAX_STEPS - len(it["activities"]) for page in pages for it in page["items"]) == list(range(7))
+
+
 def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
     scenario.send_cases(["old", "going on"], "placed", "paid", ago=20)
     scenario.wait(60)
