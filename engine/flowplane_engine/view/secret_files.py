@@ -19,14 +19,14 @@ logger = logging.getLogger(__name__)
 _Entry = TypeVar("_Entry", bound=msgspec.Struct)
 
 
-def read_entries(file: Path, kind: type[_Entry]) -> list[_Entry]:
-    """Return a file's entries. A missing or damaged file has none."""
+def read_entries(file: Path, kind: type[_Entry], *, logged_as: str = "") -> list[_Entry]:
+    """Return a file's entries. A missing or damaged file has none. The log names it, unless `logged_as` is given."""
     try:
         return [msgspec.convert(entry, kind) for entry in msgspec.json.decode(file.read_bytes(), type=list)]
     except FileNotFoundError:
         return []
     except (msgspec.MsgspecError, UnicodeError):
-        logger.error("%s_lost reason=file_damaged", file.stem)
+        logger.error("%s_lost reason=file_damaged", logged_as or file.stem)
         return []
 
 

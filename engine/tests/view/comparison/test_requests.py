@@ -112,3 +112,11 @@ def test_a_model_is_deleted_by_itself_or_with_its_monitor(scenario):
     assert scenario.request(PATH, method="PUT", body=as_json(ORDER)).status == 404
     scenario.define()
     assert scenario.ask("monitors/orders/comparison")["state"] == "no_model"
+
+
+def test_a_damaged_model_is_logged_without_its_monitor(scenario, tmp_path, caplog):
+    (tmp_path / "monitor-models" / "orders.json").write_text("[")
+    scenario.restart()
+
+    assert scenario.ask("monitors/orders/comparison")["state"] == "no_model"
+    assert caplog.messages == ["model_lost reason=file_damaged"]

@@ -72,8 +72,10 @@ class Comparisons:
 
     def find(self, monitor_id: str) -> Comparison | None:
         """Return a monitor's comparison, if it has a model."""
-        if monitor_id not in self._known and (models := read_entries(self._file(monitor_id), StoredModel)):
-            self._known[monitor_id] = Comparison(models[0])
+        if monitor_id not in self._known:
+            # The file's name is the monitor's id, which no log may have.
+            for model in read_entries(self._file(monitor_id), StoredModel, logged_as="model"):
+                self._known[monitor_id] = Comparison(model)
         return self._known.get(monitor_id)
 
     def put(self, monitor_id: str, model: StoredModel | None) -> None:
