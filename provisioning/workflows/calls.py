@@ -30,6 +30,7 @@ _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.METHOD_NOT_ALLOWED: NotFound,
     HTTPStatus.CONFLICT: Conflict,
     HTTPStatus.UNPROCESSABLE_ENTITY: SearchTooBroad,
+    HTTPStatus.INSUFFICIENT_STORAGE: Conflict,
 }
 _TOO_LARGE = (
     HTTPStatus.REQUEST_ENTITY_TOO_LARGE,

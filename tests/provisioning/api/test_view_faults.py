@@ -108,3 +108,11 @@ def test_a_repair_that_the_view_postpones_is_not_audited(api, alice, serve, view
     serve(http(503, b'{"title": "NOT_CURRENT", "detail": "It cannot repair. Nothing was changed."}'))
     response = api(alice).post(f"{view}/repairs", REPAIR, format="json")
     assert (response.status_code, response.json()["code"], repair_events()) == (503, "view_unreachable", [])
+
+
+def test_a_monitor_that_a_full_disk_refuses_is_explained_and_not_audited(api, alice, serve, view):
+    serve(http(507, b'{"title": "NO_SPACE", "detail": "Nothing was changed. Enlarge the disk."}'))
+    response = api(alice).post(f"{view}/monitors", {"name": "Orders", "event_types": ["*"]}, format="json")
+    assert (response.status_code, response.json()["detail"]) == (409, "Nothing was changed. Enlarge the disk.")
+    set_role("flowplane_system")
+    assert not AuditEvent.objects.filter(action="cluster.monitor_created").exists()
