@@ -54,7 +54,8 @@ class MonitorForm(forms.Form):
         super().__init__(data, initial=monitor)
         for name, pairs in seen.items():
             labels, chosen = dict(pairs), monitor.get(name, [])
-            values = dict.fromkeys([*chosen, *list(labels)[:_MAX_CHOICES]])
+            # Only what can also be typed may be left out.
+            values = dict.fromkeys([*chosen, *list(labels)[: _MAX_CHOICES if name in _PATTERN_FIELDS else None]])
             self.fields[name].choices = [(it, labels.get(it, it)) for it in values]  # type: ignore[attr-defined]
 
     def clean(self) -> None:

@@ -7,6 +7,7 @@ from html import unescape
 import pytest
 from django.core.files.uploadedfile import SimpleUploadedFile
 
+from console.monitors.forms import MonitorForm
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
@@ -150,6 +151,13 @@ def test_a_mistake_in_the_form_is_explained(user, view, monitor, fields, sentenc
     assert (response.status_code, sentence in response.text) == (422, True)
 
 
+def test_only_the_lists_that_take_patterns_offer_a_part_of_what_was_seen():
+    seen = [(str(number), "") for number in range(100)]
+    lists = ("event_types", "event_sources", "processes", "end_activities")
+    form = MonitorForm(None, {}, dict.fromkeys(lists, seen))
+    assert [len(form.fields[name].choices) for name in lists] == [40, 40, 100, 100]
+
+
 def test_a_model_is_uploaded_compared_and_removed(user, monitor):
     assert "has no model" in text_of(user, user.post(f"{monitor}/model/delete")["Location"])
     # The last file is too large for memory, and must not be written to the disk.
@@ -157,7 +165,7 @@ def test_a_model_is_uploaded_compared_and_removed(user, monitor):
         response = upload(user, monitor, content)
         assert (response.status_code, sentence in response.text) == (422, True)
     assert not response.wsgi_request.FILES
-    text = wait_for_text(user, upload(user, monitor, ORDER_MODEL)["Location"], "Deviations")
+    text = wait_for_text(user, upload(user, monitor, ORDER_MODEL.ljust(2**20))["Location"], "Deviations")
     assert (figures_in(text)["Cases that fit"], "mine.bpmn" in text) == ("97 %", True)
     assert keys_in(follow(user, text, r'href="([^"]+\?variant=[^"]+)')) == ["key-unpaid"]
 
