@@ -104,6 +104,13 @@ def test_a_new_monitor_takes_the_earlier_events_that_match(tmp_path, definition,
     assert scenario.case_keys() == keys
 
 
+def test_an_attribute_with_capitals_is_found(tmp_path):
+    scenario = MonitorScenario(tmp_path)
+    scenario.define(event_key="orderId")
+    scenario.send(scenario.event(None, "a", orderId=7), scenario.event(None, "a", orderid=8), scenario.event(9, "a"))
+    assert scenario.case_keys() == ["7", "8"]
+
+
 @pytest.mark.parametrize("cluster", ["cl_1", "/data"])
 def test_the_clusters_own_events_count_only_if_asked_for(tmp_path, cluster):
     scenario = MonitorScenario(tmp_path, cluster=cluster)
@@ -132,6 +139,28 @@ def test_what_exceeds_a_limit_is_left_out_and_counted(scenario):
     assert scenario.show()["activities"] == []
     scenario.send_cases([1], "new", ago=0)
     assert scenario.path(1) == ["new"]
+
+
+def test_a_full_case_is_not_read_again_but_stays_while_its_events_come(scenario):
+    scenario.send_cases(["sensor"], *["tick"] * MAX_STEPS, ago=DAY)
+    scenario.catch_up()
+    scenario.wait(60 * DAY)
+    scenario.send_cases(["sensor"], "tick", ago=0)
+    instructions = []
+    scenario.view.events.database.set_progress_handler(lambda: instructions.append(1), 1)
+    scenario.catch_up()
+    assert len(instructions) < 4 * MAX_STEPS
+    scenario.wait(60 * DAY)
+    assert [it["is_truncated"] for it in scenario.show("cases")["items"]] == [True]
+
+
+def test_a_page_of_long_variants_ends_early(scenario):
+    for shorter in range(7):
+        scenario.send_cases([shorter], *["x" * 1000] * (MAX_STEPS - shorter), ago=DAY)
+    pages = [scenario.show("variants")]
+    while pages[-1]["next_cursor"]:
+        pages.append(scenario.show("variants", cursor=pages[-1]["next_cursor"]))
+    assert sorted(MAX_STEPS - len(it["activities"]) for page in pages for it in page["items"]) == list(range(7))
 
 
 def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
