@@ -86,6 +86,9 @@ def _lack_space() -> Refused:
 
 def _list_events(request: ViewRequest) -> Json:
     wanted, store = request.read_query(_EventFilter), request.view.events
+    # A subject is usually a business key.
+    if wanted.subject:
+        request.require(Scope.READ_VARIABLES)
     if store.is_unused:
         return {"items": [], "next_cursor": None, "total": 0, "is_total_exact": True}
     listing = Listing("events", ("number", "number"), is_descending=True)
@@ -99,6 +102,9 @@ def _list_events(request: ViewRequest) -> Json:
         item["time"] = item.pop("time_at")
     if request.may(Scope.READ_VARIABLES):
         _add_data(store.database, page)
+    else:
+        for item in page["items"]:
+            del item["subject"]
     return page
 
 

@@ -86,7 +86,8 @@ def test_events_are_listed_by_filters_and_with_data_only_for_those_who_may_see_i
 
     reader = frozenset({"workflows:read"})
     hidden = json.loads(scenario.request("events", reader).body)["items"]
-    assert {name for it in hidden for name in it} == {*item} - {"data"}
+    assert {name for it in hidden for name in it} == {*item} - {"data", "subject"}
+    assert scenario.request("events", reader, subject="17").status == 403
     assert deliver(scenario, event(4), scopes=reader).status == 403
     assert scenario.request("events", method="DELETE").detail == "This path takes GET, POST."
 
