@@ -5,7 +5,7 @@ import logging
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.kafka.errors import KafkaFailed
+from flowplane_engine.view.kafka.errors import BatchTooLarge, KafkaFailed
 from flowplane_engine.view.kafka.producer import OutgoingRecord, Producer
 from flowplane_engine.view.kafka.settings import KafkaSettings
 from tests.servers.kafka import PASSWORD, USERNAME
@@ -18,9 +18,9 @@ RECORD = OutgoingRecord(b"key", b"value", [("name", b"header")])
 def produce(topic, records=(RECORD,), networks=LOOPBACK, **settings):
     async def send():
         with closing(Producer(KafkaSettings(**settings).clean(LOOPBACK), networks, topic)) as producer:
-            return await producer.send(records)
+            await producer.send(records)
 
-    return asyncio.run(send())
+    asyncio.run(send())
 
 
 def with_sasl(kafka):
@@ -61,19 +61,20 @@ def test_bad_settings_are_refused(settings, sentence):
 def test_a_record_arrives_over_tls_with_sasl_and_nothing_is_logged(kafka, mechanism, caplog):
     topic = kafka.create_topic()
     with caplog.at_level(logging.DEBUG):
-        assert produce(topic, **with_sasl(kafka), sasl_mechanism=mechanism) == 0
+        produce(topic, **with_sasl(kafka), sasl_mechanism=mechanism)
     assert [it for it in caplog.records if it.name.startswith("aiokafka")] == []
     assert [(it.key, it.value, list(it.headers)) for it in kafka.read(topic)] == [RECORD]
 
 
-def test_records_keep_their_order_and_only_one_that_is_too_large_is_refused(kafka):
-    topic = kafka.create_topic(3, {"max.message.bytes": "2000"})
-    records = [OutgoingRecord(b"%d" % (n % 5), b"%0*d" % (3000 if n == 7 else 300, n)) for n in range(50)]
-    assert produce(topic, records, bootstrap_servers=kafka.address, tls=False) == 1
+def test_records_keep_their_order_and_a_batch_that_is_too_large_is_refused_whole(kafka):
+    topic, settings = kafka.create_topic(3, {"max.message.bytes": "2000"}), {"bootstrap_servers": kafka.address}
+    with pytest.raises(BatchTooLarge):
+        produce(topic, [RECORD, RECORD._replace(value=b"x" * 3000)], **settings, tls=False)
+    produce(topic, [OutgoingRecord(b"%d" % (n % 5), b"%d" % n) for n in range(50)], **settings, tls=False)
     stored = kafka.read(topic)
-    assert len({it.partition for it in stored}) > 1
+    assert (len(stored), len({it.partition for it in stored}) > 1) == (50, True)
     for key in range(5):
-        assert [int(it.value) for it in stored if int(it.key) == key] == [n for n in range(key, 50, 5) if n != 7]
+        assert [int(it.value) for it in stored if int(it.key) == key] == list(range(key, 50, 5))
 
 
 def test_each_failure_has_its_sentence(kafka):
@@ -93,7 +94,8 @@ def test_each_failure_has_its_sentence(kafka):
 
 
 def test_the_next_bootstrap_server_is_tried(kafka):
-    assert produce(kafka.create_topic(), bootstrap_servers=f"{kafka.relay_address},{kafka.address}", tls=False) == 0
+    produce(topic := kafka.create_topic(), bootstrap_servers=f"{kafka.relay_address},{kafka.address}", tls=False)
+    assert len(kafka.read(topic)) == 1
 
 
 def test_an_advertised_broker_is_checked_too(kafka):
@@ -102,4 +104,5 @@ def test_an_advertised_broker_is_checked_too(kafka):
         with pytest.raises(KafkaFailed, match=f"{kafka.relay_address} is unknown, or not allowed"):
             produce(topic, networks=["127.0.0.1/32"], **settings)
         assert relay.connections == 0
-        assert (produce(topic, **settings), relay.connections) == (0, 1)
+        produce(topic, **settings)
+        assert relay.connections == 1

@@ -20,6 +20,10 @@ class KafkaFailed(Exception):
     """Kafka cannot be used now. The message is for the tenant, not for a log. It has no secret and no record."""
 
 
+class BatchTooLarge(Exception):
+    """The topic has refused a whole batch because of its size."""
+
+
 def to_failure(code: int, topic: str) -> KafkaFailed:
     """Return the failure for a broker's error code."""
     sentence = _SENTENCES.get(code, "Kafka answers with its error code {code} for the topic {topic}.")

@@ -91,10 +91,10 @@ def test_only_committed_records_are_read(client, kafka):
 
 
 def test_a_batch_that_cannot_be_unpacked_is_skipped(client, kafka, monkeypatch):
-    def spoil(records, max_bytes, build=producer._build_batch):
-        batch, count = build(records, max_bytes)
+    def spoil(*arguments, build=producer._build_batch):
+        batch = build(*arguments)
         checked = batch[21:].replace(b"name", b"\xffame")
-        return batch[:17] + calc_crc32c(checked).to_bytes(4) + checked, count
+        return batch[:17] + calc_crc32c(checked).to_bytes(4) + checked
 
     async def send(topic):
         settings = KafkaSettings(bootstrap_servers=kafka.address, tls=False)

@@ -7,10 +7,9 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.events.idempotent import IdempotentProducer
-from flowplane_engine.view.exports.events.sender import Sender
-from flowplane_engine.view.kafka.errors import KafkaFailed
-from flowplane_engine.view.kafka.producer import OutgoingRecord
+from flowplane_engine.view.exports.events.sender import Sender, TooLarge
+from flowplane_engine.view.kafka.errors import BatchTooLarge, KafkaFailed
+from flowplane_engine.view.kafka.producer import OutgoingRecord, Producer
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -26,7 +25,7 @@ class TopicSender(Sender):
 
     def __init__(self, source: str, settings: KafkaSettings, topic: str, networks: Sequence[str]) -> None:
         super().__init__(source)
-        self._producer = IdempotentProducer(settings, networks, topic)
+        self._producer = Producer(settings, networks, topic)
 
     async def prepare(self) -> bool:
         """Find the topic's partitions. Wrong settings so show before the first event."""
@@ -57,5 +56,7 @@ def _find_key(event: Encoded) -> bytes:
 def _explaining() -> Iterator[None]:
     try:
         yield
+    except BatchTooLarge:
+        raise TooLarge from None
     except KafkaFailed as error:
         raise ExportFailed(str(error)) from None
