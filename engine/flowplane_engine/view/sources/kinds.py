@@ -56,9 +56,13 @@ class MessageReader(Reader):
                 except Unusable as reason:
                     skips.append((record, str(reason)))
 
-        async with asyncio.TaskGroup() as group:
-            for _, records in groupby(page.records, lambda record: record.partition):
-                group.create_task(publish_in_order(list(records)))
+        try:
+            async with asyncio.TaskGroup() as group:
+                for _, records in groupby(page.records, lambda record: record.partition):
+                    group.create_task(publish_in_order(list(records)))
+        except ExceptionGroup as failures:
+            # The reader tells failures apart by their kind, and logs where one came from.
+            raise failures.exceptions[0] from None
         with self.position.advancing(page.offsets) as tally:
             tally.taken_count += outcomes.count(True)
             tally.repeated_count += outcomes.count(False)

@@ -1,0 +1,45 @@
+"""Sources in a view that has neither a node nor a Kafka."""
+
+import asyncio
+import json
+
+import pytest
+from flowplane_engine.view.channel import ChannelClosed
+from flowplane_engine.view.kafka.client import Partition
+from flowplane_engine.view.kafka.consumer import Record
+from flowplane_engine.view.protocol import ViewSettings
+from flowplane_engine.view.sources.kinds import MessageReader
+from flowplane_engine.view.sources.reader import Page
+from flowplane_engine.view.sources.sources import Surroundings
+from tests.view.scenario import ViewScenario
+
+READ, WRITE = frozenset({"workflows:read"}), frozenset({"workflows:write"})
+SOURCE = {"kind": "messages", "kafka": {"bootstrap_servers": "kafka.test"}, "topics": "a", "message": {"name": "paid"}}
+
+
+@pytest.fixture
+def scenario(tmp_path):
+    return ViewScenario(settings=ViewSettings(str(tmp_path)))
+
+
+def create(scenario):
+    return json.loads(scenario.request("sources", READ | WRITE, "POST", SOURCE).body)["id"]
+
+
+def test_each_request_needs_its_scopes(scenario):
+    assert [scenario.request("sources", it, "POST", SOURCE).status for it in (READ, WRITE)] == [403, 403]
+    path = f"sources/{create(scenario)}"
+    assert [scenario.request("sources", it).status for it in (WRITE, READ)] == [403, 200]
+    assert [scenario.request(path, it, "DELETE").status for it in (READ, WRITE)] == [403, 200]
+
+
+def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
+    async def send_command(_):
+        raise ChannelClosed
+
+    view, partition = scenario.view, Partition("a", 0)
+    source = view.sources.readers[create(scenario)].source
+    reader = MessageReader(source, Surroundings(view.events, view.follower, view.settings, send_command))
+    with pytest.raises(ChannelClosed):
+        asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))
+    assert reader.position.offsets == {}
