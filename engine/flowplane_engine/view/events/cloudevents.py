@@ -22,7 +22,7 @@ _MAX_ATTRIBUTE_LENGTH: Final = 1000
 # Whoever reads a stored event must not run out of stack.
 _MAX_DEPTH: Final = 64
 # A sender with the wrong time zone is ahead by less.
-_MAX_AHEAD_MS: Final = DAY
+MAX_AHEAD_MS: Final = DAY
 _STRUCTURED: Final = "application/cloudevents"
 # The second is what curl sends unless it is told otherwise.
 _UNDECLARED: Final = ("", "application/x-www-form-urlencoded")
@@ -138,12 +138,12 @@ def _describe_data(data: bytes, content_type: str) -> dict[str, Any]:
     media_type = _to_media_type(content_type)
     if _is_json(media_type):
         try:
-            return {"data": _read_json(_to_utf8(data))}
+            return {"data": _keep_json(data)}
         except _Fault as fault:
             raise _Fault(f"has data that {fault}") from None
     if media_type in _UNDECLARED:
         with suppress(_Fault):
-            return {"data": _read_json(_to_utf8(data))}
+            return {"data": _keep_json(data)}
     if media_type in _UNDECLARED or media_type.startswith("text/") or media_type.endswith("xml"):
         with suppress(UnicodeError):
             return {"data": data.decode()}
@@ -193,7 +193,7 @@ def _read_time(text: Any, now: int) -> int:
     if parsed.tzinfo is None:
         raise _Fault("has a time without a zone. Add Z for UTC, or an offset such as +02:00.")
     time = to_ms(parsed)
-    if not 0 <= time <= now + _MAX_AHEAD_MS:
+    if not 0 <= time <= now + MAX_AHEAD_MS:
         when = "before 1970" if time < 0 else "more than 24 hours in the future"
         raise _Fault(f"has a time {when}. Check the sender's clock, or leave the time out.")
     return time
@@ -215,6 +215,12 @@ def _read_json(content: bytes) -> Any:
     if content.count(b"{") + content.count(b"[") > _MAX_DEPTH and _is_too_deep(value):
         raise _describe_json_error(RecursionError())
     return value
+
+
+def _keep_json(content: bytes) -> msgspec.Raw:
+    """Return valid JSON as it was written, so that no number loses a digit."""
+    _read_json(content := _to_utf8(content))
+    return msgspec.Raw(content.strip())
 
 
 def _is_too_deep(value: Any) -> bool:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from flowplane_engine.core.tracing import clean_traceparent
-from flowplane_engine.view.events.cloudevents import MAX_EVENT_BYTES, InvalidEvent, read_events
+from flowplane_engine.view.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT_BYTES, InvalidEvent, read_events
 from flowplane_engine.view.monitors.keys import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.view.protocol import Command
 from flowplane_engine.view.times import SECOND
@@ -54,7 +54,8 @@ def to_events(record: Record, now: int) -> list[Event]:
     except InvalidEvent as error:
         raise Unusable(str(error)) from None
     # An event without a time has arrived when Kafka got it, which may be long before the source reads it.
-    arrival = record.timestamp if 0 < record.timestamp < now else now
+    # It may also be after `now`, which an idle node reports only every few seconds.
+    arrival = record.timestamp if 0 < record.timestamp <= now + MAX_AHEAD_MS else now
     return [msgspec.structs.replace(event, time=arrival) if event.time == now else event for event in events]
 
 
@@ -64,8 +65,9 @@ def to_messages(record: Record, rule: MessageRule, now: int) -> list[Command]:
         return [_to_message(_read_event(event), record, rule) for event in to_events(record, now)]
     if len(record.value) > MAX_EVENT_BYTES:
         raise Unusable(f"The record has {len(record.value):,} bytes. The limit is {MAX_EVENT_BYTES // 1024} kB.")
-    topic, number = record.partition
-    content = _Content(f"{topic}/{number}/{record.offset}", record.value.removeprefix(codecs.BOM_UTF8))
+    # A topic that was created again, or one of the same name in another Kafka, has the same offsets.
+    message_id = _name_message(*record.partition, record.offset, record.timestamp)
+    content = _Content(message_id, record.value.removeprefix(codecs.BOM_UTF8))
     return [_to_message(content, record, rule)]
 
 
@@ -81,9 +83,13 @@ def _read_event(event: Event) -> _Content:
     members = _read_members(event.content)
     if members.get("data_base64", _NULL) != _NULL:
         raise Unusable("The event's data is binary, so it cannot become variables.")
-    message_id = hashlib.sha256(msgspec.json.encode([event.source, event.id])).hexdigest()[:32]
+    message_id = _name_message(event.source, event.id)
     traceparent = str(msgspec.json.decode(members.get("traceparent", _NULL)))
     return _Content(message_id, bytes(members.get("data", _NULL)), event.type, event.subject, traceparent)
+
+
+def _name_message(*parts: str | int) -> str:
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:32]
 
 
 def _to_message(content: _Content, record: Record, rule: MessageRule) -> Command:

@@ -10,13 +10,19 @@ from aiokafka.record.util import calc_crc32c
 from cloudevents.core.bindings.kafka import to_binary_event, to_structured_event
 from cloudevents.core.v1.event import CloudEvent
 from flowplane_engine.view.kafka import producer
+from flowplane_engine.view.kafka.client import Partition
+from flowplane_engine.view.kafka.consumer import Record
 from flowplane_engine.view.kafka.settings import KafkaSettings
+from flowplane_engine.view.sources.records import to_events
+from flowplane_engine.view.times import DAY
 from tests.cluster.client import wait_until
 from tests.rest.client import assert_refused, result_of
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 from tests.view.client import find_view
 from tests.view.sources.reading import event
+
+NOW = 1_800_000_000_000
 
 
 def administer(kafka, method, argument):
@@ -42,10 +48,10 @@ def test_events_of_each_mode_and_codec_arrive_once_over_tls_with_sasl(client, ka
     kafka.send(topics[0], b"not json", {"key": b"deleted"}, event("", "modes"))
     settings = {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate}
     settings |= {"username": USERNAME, "password": PASSWORD, "sasl_mechanism": "scram-sha-512"}
+    counts = {"taken_count": 8, "repeated_count": 8, "skipped_count": 3, "pending_count": 0}
 
-    source = client.wait_for(client.add(", ".join(topics), kafka=settings), taken_count=8, skipped_count=3)
+    source = client.wait_for(client.add(", ".join(topics), kafka=settings), state="current", **counts)
 
-    assert (source["state"], source["repeated_count"], source["pending_count"]) == ("current", 8, 0)
     assert [(it["subject"], it["data"]) for it in stored(client, "modes")] == [("zoë", {"text": "x" * 500})] * 8
     assert [(it["topic"], it["partition"], it["offset"]) for it in source["skips"]] == [
         (topics[0], 0, offset) for offset in (10, 9, 8)
@@ -63,6 +69,12 @@ def test_an_event_without_a_time_has_that_of_its_record(client, kafka):
     kafka.send(topic, *({"value": value, "timestamp_ms": 1_600_000_000_000} for value in values))
     client.wait_for(client.add(topic), taken_count=2)
     assert [it["time"][:10] for it in stored(client, "times")] == ["2020-09-13", "2021-01-01"]
+
+
+@pytest.mark.parametrize(("timestamp", "time"), [(NOW + 3000, NOW + 3000), (NOW + 2 * DAY, NOW), (-1, NOW)])
+def test_a_record_may_be_newer_than_the_last_report_of_the_node(timestamp, time):
+    (found,) = to_events(Record(Partition("orders", 0), 0, timestamp, None, event(1), {}), NOW)
+    assert found.time == time
 
 
 def test_latest_leaves_out_the_past_but_nothing_of_a_new_partition_or_topic(client, kafka):

@@ -1,5 +1,6 @@
 """Sources that publish the records of a real Kafka as messages."""
 
+import base64
 import json
 
 import grpc
@@ -19,8 +20,8 @@ TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
 COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counting")
 
 
-def to_body(value, key=None, headers=None, **rule):
-    record = Record(Partition("orders", 2), 7, 0, key, value, headers or {})
+def to_body(value, key=None, headers=None, timestamp=0, **rule):
+    record = Record(Partition("orders", 2), 7, timestamp, key, value, headers or {})
     (command,) = to_messages(record, MessageRule(**rule).clean(), 1_800_000_000_000)
     return command.body
 
@@ -30,7 +31,7 @@ def to_body(value, key=None, headers=None, **rule):
     [
         (b'{"a": [{"id": 17.0}]}', {"correlation_key": "$.data.a[0].id"}, {"correlationKey": "17"}),
         (b"\xef\xbb\xbf{}", {"key": b"o-1", "correlation_key": " Key"}, {"correlationKey": "o-1"}),
-        (b"[1]", {}, {"variables": {"data": [1]}, "messageId": "orders/2/7", "timeToLive": 600_000}),
+        (b"[1]", {}, {"variables": {"data": [1]}, "timeToLive": 600_000}),
         (b"{}", {"headers": {"traceparent": TRACEPARENT.encode()}}, {"variables": {"traceparent": TRACEPARENT}}),
         (event(1, traceparent="nonsense"), {"name": ""}, {"name": "order.placed", "variables": {}}),
     ],
@@ -40,8 +41,21 @@ def test_a_record_becomes_a_message(value, options, expected):
     assert {name: body[name] for name in expected} == expected
 
 
-def test_a_number_keeps_its_digits():
-    assert b"0.10000000000000000001" in to_body(event(1, data={"a": 0}).replace(b"0}", b"0.10000000000000000001}"))
+def test_a_number_keeps_its_digits_in_each_mode():
+    data = b'{"a": 0.10000000000000000001}'
+    headers = {"ce_specversion": b"1.0", "ce_id": b"1", "ce_source": b"bank", "ce_type": b"paid"}
+    bodies = [
+        to_body(event(1, data=[]).replace(b"[]", data)),
+        to_body(event(1, data_base64=base64.b64encode(data).decode())),
+        to_body(data, headers=headers),
+        to_body(data, headers=headers | {"content-type": b"application/json"}),
+    ]
+    assert [b'"a":0.10000000000000000001' in body for body in bodies] == [True] * 4
+
+
+def test_another_record_at_the_same_offset_is_another_message():
+    first, again, other = (json.loads(to_body(b"{}", timestamp=it, name="paid"))["messageId"] for it in (1, 1, 2))
+    assert first == again != other
 
 
 @pytest.mark.parametrize(
