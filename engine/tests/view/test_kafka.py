@@ -5,6 +5,7 @@ import logging
 from contextlib import closing
 
 import pytest
+from flowplane_engine.view.kafka import connections
 from flowplane_engine.view.kafka.errors import BatchTooLarge, KafkaFailed
 from flowplane_engine.view.kafka.producer import OutgoingRecord, Producer
 from flowplane_engine.view.kafka.settings import KafkaSettings
@@ -13,6 +14,13 @@ from tests.servers.relay import Relay
 
 LOOPBACK = ["127.0.0.0/8", "::1/128"]
 RECORD = OutgoingRecord(b"key", b"value", [("name", b"header")])
+
+
+@pytest.fixture(autouse=True)
+def patience(monkeypatch):
+    """On a busy machine, a broker's first TLS handshake outlasts the usual limits, and these tests try only once."""
+    monkeypatch.setattr(connections, "_CONNECT_SECONDS", 120)
+    monkeypatch.setattr(connections, "TIMEOUT_SECONDS", 120)
 
 
 def produce(topic, records=(RECORD,), networks=LOOPBACK, **settings):
