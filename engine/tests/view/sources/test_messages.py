@@ -3,7 +3,6 @@
 import base64
 import json
 
-import grpc
 import pytest
 from flowplane_engine.view.kafka.client import Partition
 from flowplane_engine.view.kafka.consumer import Record
@@ -118,12 +117,12 @@ def test_a_killed_view_starts_each_instance_once_and_in_order(client, kafka, nod
 
 
 def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):
-    with NodeProcess(tmp_path / "data", *OPTIONS, "--memory-limit", "90") as node, SourceClient(node, kafka) as client:
+    # Filled without the limit. A node that is filled up to it falls below it again when a snapshot frees memory.
+    with NodeProcess(tmp_path / "data") as node:
         node.deploy()
         node.deploy(COUNTED)
-        keys = []
-        with pytest.raises(grpc.RpcError):
-            keys.extend(node.create({"text": "x" * 100_000}) for _ in range(3000))
+        keys = [node.create({"text": "x" * 100_000}) for _ in range(440)]
+    with NodeProcess(tmp_path / "data", *OPTIONS, "--memory-limit", "100") as node, SourceClient(node, kafka) as client:
         kafka.send(topic := kafka.create_topic(), b"{}", b"{}")
         source = client.add(topic, message={"name": "count"}, start="earliest")
         assert "memory is nearly full" in client.wait_for(source, state="failing", pending_count=2)["error"]
