@@ -101,13 +101,15 @@ class _Cursor(sqlite3.Cursor):
 
 
 class _Connection(sqlite3.Connection):
+    """Its cursors come from `cursor`, because only that drops the connection's references to earlier ones."""
+
     executescript = _naming_damage(sqlite3.Connection.executescript)
     __exit__ = _naming_damage(sqlite3.Connection.__exit__)
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
-        cursor: sqlite3.Cursor = _Cursor(self).execute(sql, parameters)
+        cursor: sqlite3.Cursor = self.cursor(_Cursor).execute(sql, parameters)
         return cursor
 
     def executemany(self, sql: str, parameters: Any, /) -> sqlite3.Cursor:
-        cursor: sqlite3.Cursor = _Cursor(self).executemany(sql, parameters)
+        cursor: sqlite3.Cursor = self.cursor(_Cursor).executemany(sql, parameters)
         return cursor

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import sqlite3
+import tracemalloc
 from contextlib import closing
 
 import pytest
@@ -195,3 +196,13 @@ def test_damage_in_the_middle_of_a_search_names_the_file_of_events(scenario, tmp
         file.write(b"damage" * 5000)
     with pytest.raises(EventsDamaged):
         start_view(tmp_path).request("events", limit=1000)
+
+
+def test_statements_leave_no_memory_behind(scenario):
+    database = scenario.view.events.database
+    tracemalloc.start()
+    for _ in range(20_000):
+        database.execute("SELECT 1").fetchone()
+    kept_bytes, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert kept_bytes < 200_000
