@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import mmap
+import time
 from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -54,6 +55,7 @@ class Follower:
     def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
         self.progress = progress
         self.as_of = 0
+        self._reported_at = time.monotonic()
         self._database = database
         self._has_news = asyncio.Event()
         self._has_read = asyncio.Event()
@@ -84,8 +86,12 @@ class Follower:
 
     def follow(self, progress: Progress) -> None:
         """Read up to the positions in this report."""
-        self.progress = progress
+        self.progress, self._reported_at = progress, time.monotonic()
         self._has_news.set()
+
+    def estimate_now(self) -> int:
+        """Return the engine's time. An idle node reports it only every few seconds."""
+        return self.progress.now + int((time.monotonic() - self._reported_at) * SECOND)
 
     async def wait_for(self, now: int) -> None:
         """Return when the file has everything up to this time."""

@@ -61,6 +61,9 @@ def _create_export(request: ViewRequest) -> Json:
         has, which = ("an export", "it") if export.max_count == 1 else (f"{export.max_count} exports", "one")
         detail = f"This cluster has {has} of the kind {export.kind} already. Remove {which} first."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+    if any(map(export.repeats, exports.list_all())):
+        detail = "This cluster has the same export already. A second one would send everything twice."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with writing("exports"):
         exports.add(export)
     return _describe(exports.exporters[export.id]) | export.reveal()

@@ -79,6 +79,9 @@ def _create_source(request: ViewRequest) -> Json:
     if len(view.sources.readers) >= MAX_SOURCES:
         detail = f"A cluster has at most {MAX_SOURCES} sources. Remove one, or give one source several topics."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    if any(source.repeats(reader.source) for reader in view.sources.readers.values()):
+        detail = "This cluster has the same source already. To read its topics again, remove it first."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     if not view.events.has_room:
         raise Refused("The cluster's disk is nearly full. Free some space first.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("sources"):

@@ -84,9 +84,12 @@ class EventStore:
             return 0
         return self._database.execute("SELECT max(number) FROM events").fetchone()[0] or 0
 
-    def add(self, events: Iterable[Event]) -> int:
-        """Store events in the caller's transaction, and return how many of them are new by source and id."""
-        database, now, last_number = self.database, self._follower.progress.now, self.last_number
+    def add(self, events: Iterable[Event], received_at: int = 0) -> int:
+        """Store events in the caller's transaction, and return how many of them are new by source and id.
+
+        By default they were received at the time of the node's latest report, which comes with each request.
+        """
+        database, now, last_number = self.database, received_at or self._follower.progress.now, self.last_number
         rows = [(it.source, it.id, it.type, it.subject, it.time, now, it.content) for it in events]
         added = max(database.executemany(_ADD, rows).rowcount, 0)
         if added:

@@ -53,6 +53,11 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """The time before which it wants nothing of the history."""
         return 0
 
+    def repeats(self, other: Export) -> bool:
+        """Return whether the same request has made the other one."""
+        names = {*self.__struct_fields__} - {*self.own_fields}
+        return self.kind == other.kind and all(getattr(self, name) == getattr(other, name) for name in names)
+
     def clean(self, networks: Sequence[str]) -> Export:
         """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
         raise NotImplementedError

@@ -33,7 +33,7 @@ class EventReader(Reader):
                     events += to_events(record, self._now)
                 except Unusable as reason:
                     tally.skip(record.partition, record.offset, str(reason))
-            added = self._view.events.add(events)
+            added = self._view.events.add(events, self._now)
             tally.taken_count += added
             tally.repeated_count += len(events) - added
 

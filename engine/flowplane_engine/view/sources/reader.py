@@ -113,7 +113,7 @@ class Reader(ABC):
 
     @property
     def _now(self) -> int:
-        return self._view.follower.progress.now
+        return self._view.follower.estimate_now()
 
     def _measure_lag(self) -> int:
         since = self.position.tally.behind_since

@@ -45,3 +45,7 @@ class Source(msgspec.Struct, frozen=True, kw_only=True):
     start: Literal["earliest", "latest"]
     message: MessageRule | None
     created_at: int
+
+    def repeats(self, other: Source) -> bool:
+        """Return whether the other one does the same with the same topics."""
+        return (self.kafka, {*self.topics}, self.message) == (other.kafka, {*other.topics}, other.message)

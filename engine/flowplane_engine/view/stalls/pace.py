@@ -63,8 +63,9 @@ class Pace:
     def explain(self, count: int, noun: str, waited_ms: int) -> tuple[str, str]:
         """Return the summary and the explanation of a stall in which this many wait beyond the limit."""
         waited, typical = describe_duration(waited_ms), describe_duration(self.typical)
+        oldest = f"The {noun}" if count == 1 else f"The oldest of {count_of(count, noun)}"
         explanation = (
-            f"The oldest of {count_of(count, noun)} has waited {waited}. The last {self.count:,} typically took "
+            f"{oldest} has waited {waited}. The last {self.count:,} typically took "
             f"{typical}, and none more than {describe_duration(self.longest)}."
         )
         explanation += " Nights and days off do not count towards the limit." if self.calendar else ""

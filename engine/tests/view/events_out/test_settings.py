@@ -35,7 +35,7 @@ def test_wrong_settings_are_refused_without_being_repeated(scenario, destination
 
 def test_variables_need_their_scope_and_five_exports_are_the_limit(scenario):
     assert scenario.try_to_create(URL, {"workflows:write", "workflows:read"}, includes_variables=True).status == 403
-    assert [scenario.try_to_create(URL).status for _ in range(6)] == [*[200] * 5, 409]
+    assert [scenario.try_to_create(URL, processes=[name]).status for name in "abcdef"] == [*[200] * 5, 409]
 
 
 def test_the_previous_release_finds_only_the_search_export_in_its_file(scenario, tmp_path):

@@ -167,7 +167,7 @@ def test_a_bad_source_is_refused(client, members, sentence):
 
 def test_a_cluster_has_ten_sources_and_no_file_without_any(client, kafka, node):
     topic = kafka.create_topic()
-    first, *_ = [client.add(topic) for _ in range(10)]
+    first, *_ = [client.add(f"{topic} other-{number}") for number in range(10)]
     assert_refused(client.try_to_add(topic), 409, "at most 10 sources")
     result_of(client.request("DELETE", f"sources/{first}"))
     assert_refused(client.request("DELETE", f"sources/{first}"), 404, "no source")

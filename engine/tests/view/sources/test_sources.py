@@ -2,16 +2,18 @@
 
 import asyncio
 import json
+import time
 
 import pytest
 from flowplane_engine.view.channel import ChannelClosed
 from flowplane_engine.view.kafka.client import Partition
 from flowplane_engine.view.kafka.consumer import Record
 from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.sources.kinds import MessageReader
+from flowplane_engine.view.sources.kinds import EventReader, MessageReader
 from flowplane_engine.view.sources.reader import Page
 from flowplane_engine.view.sources.sources import Surroundings
 from tests.view.scenario import ViewScenario
+from tests.view.sources.reading import event
 
 READ, WRITE = frozenset({"workflows:read"}), frozenset({"workflows:write"})
 SOURCE = {"kind": "messages", "kafka": {"bootstrap_servers": "kafka.test"}, "topics": "a", "message": {"name": "paid"}}
@@ -31,6 +33,27 @@ def test_each_request_needs_its_scopes(scenario):
     path = f"sources/{create(scenario)}"
     assert [scenario.request("sources", it).status for it in (WRITE, READ)] == [403, 200]
     assert [scenario.request(path, it, "DELETE").status for it in (READ, WRITE)] == [403, 200]
+
+
+@pytest.mark.parametrize(
+    ("path", "body"),
+    [("sources", SOURCE), ("exports", {"kind": "events", "destination": {"url": "https://receiver.test/events"}})],
+)
+def test_a_form_that_is_sent_again_creates_nothing(scenario, path, body):
+    assert [scenario.request(path, READ | WRITE, "POST", body).status for _ in range(2)] == [200, 409]
+
+
+def test_an_event_is_received_at_its_arrival_although_the_node_is_idle(scenario, monkeypatch):
+    view, partition = scenario.view, Partition("a", 0)
+    source = view.sources.readers[create(scenario)].source
+    reader = EventReader(source, Surroundings(view.events, view.follower, view.settings, None))
+    later = time.monotonic() + 4
+    monkeypatch.setattr(time, "monotonic", lambda: later)
+
+    asyncio.run(reader._take(Page([Record(partition, 0, 0, None, event(1), {})], {partition: 1})))
+
+    (received_at,) = view.events.database.execute("SELECT received_at FROM events").fetchone()
+    assert received_at >= view.follower.progress.now + 4000
 
 
 def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
