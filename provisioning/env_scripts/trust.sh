@@ -42,6 +42,8 @@ for flowplane_file in "$(flowplane_property javax.net.ssl.trustStore)" \
 done
 
 @EXPORTS@
+# curl prefers this to SSL_CERT_FILE.
+[ -z "${CURL_CA_BUNDLE:-}" ] || export CURL_CA_BUNDLE="$flowplane_bundle"
 command rm -rf "$flowplane_draft"
 unset -f flowplane_property
 unset flowplane_dir flowplane_draft flowplane_file flowplane_java flowplane_store flowplane_password

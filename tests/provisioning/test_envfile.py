@@ -187,6 +187,12 @@ def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, variable, t
     assert (first.read_text(), result.stderr) == (second.read_text(), "")
 
 
+def test_the_shell_file_extends_a_bundle_that_curl_prefers(tmp_path, settings):
+    text = render("shell", authority=settings.CA_CERT_FILE.read_text()) + 'test "$CURL_CA_BUNDLE" = "$SSL_CERT_FILE"\n'
+    machine = {"PATH": os.defpath, "HOME": tmp_path, "JAVA_HOME": tmp_path / "absent", "CURL_CA_BUNDLE": "/dev/null"}
+    assert subprocess.run(["sh", "-euc", text], env=machine, check=False).returncode == 0
+
+
 @pytest.mark.parametrize(
     "defect", ["awk() { return 127; }", 'HOME=/dev/null; mktemp() { echo "$PWD/absent"; return 1; }']
 )
