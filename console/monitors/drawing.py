@@ -21,7 +21,7 @@ _CIRCLE = 28
 _MARGIN = 6
 _THINNEST, _THICKEST = 1, 4
 # A picture shrinks to its frame only while its text stays readable. Otherwise the frame scrolls.
-_FITS = ((460, "narrow"), (800, "medium"))
+_FITS = ((460, "narrow"), (1100, "medium"))
 
 
 @dataclass(frozen=True, slots=True)
