@@ -101,6 +101,10 @@ class Environment:
         expected = "an address such as https://flowplane.example"
         return self._parse(name, None, str, expected, _is_web_address).rstrip("/")
 
+    def optional_web_address(self, name: str) -> str | None:
+        """Return such a URL, or None when the variable is not set."""
+        return self.web_address(name) if self.text(name, None) is not None else None
+
     def web_addresses(self, name: str) -> tuple[str, ...]:
         """Parse comma-separated http or https URLs. Return () if the variable is not set."""
 

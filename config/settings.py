@@ -327,7 +327,7 @@ METRICS_TOKEN = env.text("METRICS_TOKEN", "")
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")
 LOG_REQUESTS = env.flag("LOG_REQUESTS", "off")
-TRACES_URL = env.web_address("TRACES_URL") if env.text("TRACES_URL", "") else ""
+TRACES_URL = env.optional_web_address("TRACES_URL")
 TRACES_PERCENT = env.percent("TRACES_PERCENT", 100)
 LOGGING = {
     "version": 1,

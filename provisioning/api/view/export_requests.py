@@ -101,5 +101,5 @@ class ExportKind(StrictSerializer):
 
     def get_fields(self) -> dict[str, serializers.Field[Any, Any, Any, Any]]:
         """Let the members of every kind pass, so that a misspelt `kind` is named as unknown."""
-        names = (name for request in NEW_EXPORTS.values() for name in request().fields)
+        names = (name for request in NEW_EXPORTS.values() for name in request().get_fields())
         return {name: serializers.JSONField(required=False, allow_null=True) for name in names} | super().get_fields()
