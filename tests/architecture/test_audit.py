@@ -24,7 +24,7 @@ from tests.architecture.routes import Route, all_routes
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
-from tests.factories import Person, make_invitation, make_person
+from tests.factories import Person, make_invitation, make_person, unique
 from tests.provisioning.rows import make_healthy, offer_release, put_on_former_engine
 from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
@@ -155,10 +155,11 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
 
 def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
     """Return the fields of a route that creates a webhook, an export or a source. Its server must be the test's own."""
+    # Tests share the engine, and it refuses a source that it has already.
     if route.pattern.endswith("sources"):
-        return {"kafka": engine.kafka}
+        return {"kafka": engine.kafka, "topics": [unique("orders")]}
     if route.pattern.endswith("sources/new"):
-        return engine.kafka | {"tls": "on", "topics": "orders", "start": "latest"}
+        return engine.kafka | {"tls": "on", "topics": unique("orders"), "start": "latest"}
     if route.pattern.endswith("exports"):
         return {"destination": engine.destination}
     if route.pattern.endswith("exports/new"):
