@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -19,7 +18,7 @@ from aiokafka.conn import AIOKafkaConnection
 
 from flowplane_engine.view.kafka.errors import KafkaFailed
 from flowplane_engine.view.kafka.settings import join_address
-from flowplane_engine.view.outbound.addresses import UNENCRYPTED, is_allowed
+from flowplane_engine.view.outbound.addresses import UNENCRYPTED, resolve_allowed
 
 if TYPE_CHECKING:
     import weakref
@@ -112,15 +111,10 @@ class Connections:
         return await self._connect_to(last, broker)
 
     def _resolve(self, broker: Broker) -> list[str]:
-        tls, addresses = self._settings.tls, []
-        with suppress(OSError, ValueError, OverflowError):
-            found = socket.getaddrinfo(*broker, type=socket.SOCK_STREAM)
-            addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
-        if not addresses or not all(is_allowed(it, self._networks, is_encrypted=tls) for it in addresses):
-            # One sentence for both cases, so that nobody learns which names a private network has.
-            reason = "has an address that is not public." if tls else f"not allowed. {UNENCRYPTED}"
-            raise KafkaFailed(f"{_name(broker)} is unknown, or {reason}")
-        return addresses
+        if addresses := resolve_allowed(*broker, self._networks, is_encrypted=self._settings.tls):
+            return addresses
+        reason = "has an address that is not public." if self._settings.tls else f"not allowed. {UNENCRYPTED}"
+        raise KafkaFailed(f"{_name(broker)} is unknown, or {reason}")
 
     async def _connect_to(self, address: str, broker: Broker) -> _Connection:
         settings, (host, port) = self._settings, broker

@@ -6,6 +6,7 @@ The ranges are listed here because the answer of `is_global` differs between rel
 from __future__ import annotations
 
 import re
+import socket
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -95,6 +96,19 @@ def check_url(url: str, networks: Sequence[str], *, allows_http: bool = False) -
     ):
         raise ValueError(f"{UNENCRYPTED} Use https://.")
     return target
+
+
+def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypted: bool) -> list[str]:
+    """Return a host's addresses, or none if it is unknown or any of them is not allowed. This blocks.
+
+    Both cases look the same, so that nobody learns which names a private network has.
+    """
+    try:
+        found = socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)
+    except (OSError, ValueError, OverflowError):
+        return []
+    addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
+    return addresses if all(is_allowed(it, networks, is_encrypted=is_encrypted) for it in addresses) else []
 
 
 def is_allowed(text: str, networks: Iterable[str] = (), *, is_encrypted: bool = True) -> bool:

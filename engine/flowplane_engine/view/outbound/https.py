@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -14,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import h11
 
 from flowplane_engine import __version__
-from flowplane_engine.view.outbound.addresses import UNENCRYPTED, is_allowed
+from flowplane_engine.view.outbound.addresses import UNENCRYPTED, resolve_allowed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
-# One sentence for both cases, so that nobody learns which names a private network has.
 _NOT_PUBLIC: Final = "The host is unknown, or has an address that is not public."
 
 
@@ -95,16 +93,10 @@ class HttpsClient:
             ) from None
 
     async def _resolve(self, target: Target) -> list[str]:
-        look_up = partial(socket.getaddrinfo, target.host, target.port, socket.AF_UNSPEC, socket.SOCK_STREAM)
-        refusal = _NOT_PUBLIC if target.is_encrypted else f"The host is unknown, or not allowed. {UNENCRYPTED}"
-        try:
-            found = await asyncio.get_running_loop().run_in_executor(self._threads, look_up)
-        except (OSError, UnicodeError):
-            raise NoResponse(refusal) from None
-        addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
-        if not all(is_allowed(address, self._networks, is_encrypted=target.is_encrypted) for address in addresses):
-            raise NoResponse(refusal)
-        return addresses
+        look_up = partial(resolve_allowed, target.host, target.port, self._networks, is_encrypted=target.is_encrypted)
+        if addresses := await asyncio.get_running_loop().run_in_executor(self._threads, look_up):
+            return addresses
+        raise NoResponse(_NOT_PUBLIC if target.is_encrypted else f"The host is unknown, or not allowed. {UNENCRYPTED}")
 
     async def _connect(self, target: Target, addresses: list[str]) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         # By address, because a second lookup of the name may give another one.
