@@ -40,6 +40,11 @@ class ViewSettings(msgspec.Struct, frozen=True):
     backup: str = ""
     cluster: str = ""
 
+    @property
+    def max_lag_ms(self) -> int:
+        """The lag at which an export or a source is a stall: five minutes by default."""
+        return 5 * self.alert_delay_seconds * 1000
+
 
 class LogRange(msgspec.Struct, frozen=True):
     """The records that a partition's log has, and the folder of the snapshots that cover the earlier ones."""

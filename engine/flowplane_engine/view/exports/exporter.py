@@ -31,8 +31,6 @@ _CLEAN_UP_SECONDS: Final = 900.0
 # In a longer pause, a destination may have been replaced by an empty one without any request failing.
 _UNWATCHED_SECONDS: Final = 10.0
 _CURRENT_MS: Final = 10 * SECOND
-# In multiples of the alerts' delay, so five minutes by default.
-_MAX_LAG: Final = 5
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
 _HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
 
@@ -58,7 +56,7 @@ class Exporter:
         self._journal = journal
         self._feed = feed
         self._follower = view.follower
-        self._max_lag_ms = _MAX_LAG * view.settings.alert_delay_seconds * SECOND
+        self._max_lag_ms = view.settings.max_lag_ms
         self.destination = destination
         self._position = journal.read_position(export.id)
         self._reached_at = self._cleaned_at = -math.inf

@@ -33,8 +33,6 @@ _PAGE_BYTES: Final = 1024 * 1024
 _FIRST_PAUSE_SECONDS: Final = 0.25
 _MAX_PAUSE_SECONDS: Final = 15.0
 _CURRENT_MS: Final = 10 * SECOND
-# In multiples of the alerts' delay, so five minutes by default.
-_MAX_LAG: Final = 5
 _NO_SPACE: Final = "The cluster's disk is nearly full."
 _UNEXPECTED: Final = "The source has failed unexpectedly. An operator finds the reason in the engine's log."
 _RETENTION: Final = "The source continues by itself, but loses what Kafka deletes before that."
@@ -92,7 +90,7 @@ class Reader(ABC):
     def find_lag(self) -> Stall | None:
         """Return the source's stall, if it has one."""
         tally, lag_ms = self.position.tally, self._measure_lag()
-        if lag_ms < _MAX_LAG * self._view.settings.alert_delay_seconds * SECOND:
+        if lag_ms < self._view.settings.max_lag_ms:
             return None
         if tally.is_failing:
             explanation, advice = tally.error or "", f"Remove this cause, or replace the source. {_RETENTION}"

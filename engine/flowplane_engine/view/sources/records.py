@@ -54,7 +54,6 @@ def to_events(record: Record, now: int) -> list[Event]:
     except InvalidEvent as error:
         raise Unusable(str(error)) from None
     # An event without a time has arrived when Kafka got it, which may be long before the source reads it.
-    # It may also be after `now`, which an idle node reports only every few seconds.
     arrival = record.timestamp if 0 < record.timestamp <= now + MAX_AHEAD_MS else now
     return [msgspec.structs.replace(event, time=arrival) if event.time == now else event for event in events]
 
