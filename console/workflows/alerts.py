@@ -8,9 +8,9 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from common.errors import ControlPlaneError, NotFound
+from common.errors import ControlPlaneError
 from console.views.common import status_of
-from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import selectors, services, workflows
 from provisioning.errors import ViewUnavailable
 from tenants.roles import Permission
@@ -103,9 +103,7 @@ def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
         workflows.delete_webhook(actor=page.actor, cluster=page.cluster, webhook_id=webhook_id)
         messages.success(page.request, "The webhook was deleted.")
         return redirect(page.url("alerts"))
-    webhook = next((it for it in page.ask("webhooks")["items"] if it["id"] == webhook_id), None)
-    if webhook is None:
-        raise NotFound("This cluster has no such webhook.")
+    webhook = find_item(page.ask("webhooks")["items"], webhook_id, "webhook")
     return page.render("webhook_delete", {"webhook": webhook})
 
 

@@ -10,7 +10,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows.export_forms import EVENT_TYPES, FORMS
-from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import policy, workflows
 from provisioning.errors import NoView
 from tenants.roles import Permission
@@ -60,9 +60,7 @@ def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
         workflows.delete_export(actor=page.actor, cluster=page.cluster, export_id=export_id)
         messages.success(page.request, "The export was removed.")
         return redirect(page.url("exports"))
-    export = next((it for it in _ask_exports(page) if it["id"] == export_id), None)
-    if export is None:
-        raise NotFound("This cluster has no such export.")
+    export = find_item(_ask_exports(page), export_id, "export")
     return page.render("export_delete", {"export": export})
 
 

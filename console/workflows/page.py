@@ -16,7 +16,7 @@ from django.shortcuts import render
 from django.urls import reverse
 from django.utils.safestring import SafeString
 
-from common.errors import ControlPlaneError, InvalidRequest
+from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
@@ -126,6 +126,13 @@ def read_key(text: str) -> int:
     if not re.fullmatch("[0-9]{1,18}", text):
         raise InvalidRequest("The address has a key that is not a number. Check the link that led you here.")
     return int(text)
+
+
+def find_item(items: list[Json], item_id: str, noun: str) -> Json:
+    """Return the webhook, export or source with this id. Raises `NotFound`."""
+    if item := next((it for it in items if it["id"] == item_id), None):
+        return item
+    raise NotFound(f"This cluster has no such {noun}.")
 
 
 def _parse_times(value: Any, name: str = "") -> Any:

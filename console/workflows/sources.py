@@ -8,10 +8,10 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
-from common.errors import ControlPlaneError, NotFound
+from common.errors import ControlPlaneError
 from console.views.common import status_of
 from console.workflows.kafka import KafkaForm
-from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import workflows
 from provisioning.errors import NoView
 from tenants.roles import Permission
@@ -106,7 +106,5 @@ def source_delete(page: ViewPage, source_id: str) -> HttpResponse:
         workflows.delete_source(actor=page.actor, cluster=page.cluster, source_id=source_id)
         messages.success(page.request, "The source was removed.")
         return redirect(page.url("sources"))
-    source = next((it for it in page.ask("sources")["items"] if it["id"] == source_id), None)
-    if source is None:
-        raise NotFound("This cluster has no such source.")
+    source = find_item(page.ask("sources")["items"], source_id, "source")
     return page.render("source_delete", {"source": source})
