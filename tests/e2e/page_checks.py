@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
@@ -49,7 +50,7 @@ class PageChecker:
                 found += page.evaluate(_RUN_AXE)
             self.findings += [f"{kind} at {size[0]} px: {finding}" for finding in found]
 
-    def crawl(self, *paths: str) -> None:
+    def crawl(self, *paths: str, follows: Callable[[str], bool] = lambda _link: True) -> None:
         """Follow the links from these pages, and check one page of each kind that has not been checked yet."""
         queue, seen = deque(paths), {kind_of(path) for path in paths}
         while queue:
@@ -58,6 +59,6 @@ class PageChecker:
                 self.check()
             links = "a[href^='/']:not([download], [href^='/api/'])"
             for link in self.user.page.eval_on_selector_all(links, "all => all.map(a => a.getAttribute('href'))"):
-                if kind_of(link) not in seen:
+                if kind_of(link) not in seen and follows(link):
                     seen.add(kind_of(link))
                     queue.append(link)

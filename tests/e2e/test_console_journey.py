@@ -7,9 +7,8 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
+from embedded.screenshots import BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
-from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
@@ -55,15 +54,10 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert re.search(r"^export ZEEBE_ADDRESS='\S+:\d+'$", env_file, re.MULTILINE)
         assert f"export ZEEBE_TOKEN_AUDIENCE='{cluster_id}'" in env_file
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
-        check_other_pages(ada, checker, cluster_id)
-        check_point_in_time(ada, checker, cluster_id)
-        check_former_engine_pages(ada, checker, stack, cluster_id)
-        check_operation_in_progress(ada, checker, cluster_id)
         assert ada.errors == []
         assert_error_clears_on_typing(ada, checker)
         ada.open("/no/such/page")
         checker.check()
-        check_second_factor_pages(ada, checker, stack)
         assert checker.findings == []
         ada.page.evaluate("document.body.style.color = 'gray'")
         checker.check()
@@ -157,73 +151,3 @@ def assert_error_clears_on_typing(newcomer: BrowserUser, checker: PageChecker) -
     checker.check()
     page.get_by_label("Name").fill("payments")
     expect(errors).to_have_count(0)
-
-
-def check_other_pages(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
-    """Add a backup, an archive, an API credential and an invitation, then check every page that a link leads to."""
-    page, cluster = newcomer.page, f"/clusters/{cluster_id}"
-    newcomer.open(f"{cluster}/backups")
-    page.get_by_role("button", name="Back up now").click()
-    newcomer.open("/api-credentials")
-    page.get_by_label("Name").fill("deployments")
-    page.get_by_label("View clusters").check()
-    page.get_by_role("button", name="Create credential").click()
-    checker.check()
-    newcomer.open("/members")
-    page.get_by_label("E-mail address").fill(f"guest-{newcomer.email}")
-    page.get_by_role("button", name="Send invitation").click()
-    newcomer.open("/backups")
-    expect(page.locator("#backup-rows")).to_contain_text("Completed", timeout=PHASE_TIMEOUT_MILLISECONDS)
-    newcomer.open(f"{cluster}/archive")
-    page.get_by_role("button", name="Save setting").click()
-    newcomer.wait_for_phase("healthy")
-    newcomer.open("/accounts/2fa/totp/activate/")
-    checker.check()
-    page.get_by_label("Password").fill(PASSWORD)
-    page.get_by_role("button", name="Confirm").click()
-    page.wait_for_url("**/totp/activate/")
-    operation = page.request.get(f"{newcomer.public_url}/api/v1/operations").json()["items"][0]["id"]
-    member = page.request.get(f"{newcomer.public_url}/api/v1/members").json()["items"][0]["id"]
-    newcomer.open("/mailbox")
-    invitation = page.locator(f"article:has-text('guest-{newcomer.email}') a").first.inner_text()
-    # Nothing links to these pages for this user and this cluster.
-    unlinked = (
-        invitation.removeprefix(newcomer.public_url),
-        f"{cluster}/upgrade",
-        f"/operations/{operation}/force",
-        f"/members/{member}/remove",
-        f"/members/{member}/transfer",
-        "/accounts/logout/",
-    )
-    # Other states of these pages have been checked.
-    checker.checked -= {"/clusters", "/clusters/*/credentials", "/api-credentials"}
-    checker.crawl(cluster, *unlinked)
-    assert {"/audit", "/backups/*/restore", "/clusters/*/credentials/*/revoke", "/accounts/2fa/"} <= checker.checked
-
-
-def check_point_in_time(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
-    page = newcomer.page
-    page.context.new_cdp_session(page).send("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Tokyo"})
-    newcomer.open("/clusters")  # This page reports the zone.
-    newcomer.open(f"/clusters/{cluster_id}/backups")
-    latest = page.locator("#archive-range a").last
-    expect(latest).to_contain_text("UTC+9", timeout=PHASE_TIMEOUT_MILLISECONDS)
-    checker.check()
-    latest.click()
-    expect(page.get_by_label("Date and time (Asia/Tokyo)")).to_be_visible()
-    checker.check()
-    page.get_by_role("link", name="Restore to this time").click()
-    checker.check()
-
-
-def check_operation_in_progress(newcomer: BrowserUser, checker: PageChecker, cluster_id: str) -> None:
-    """Delete the cluster: the undo window keeps that operation open. Check the overview, and its menus."""
-    page = newcomer.page
-    newcomer.open(f"/clusters/{cluster_id}/delete")
-    page.get_by_label("Type the cluster’s name").fill("orders")
-    page.get_by_role("button", name="Delete cluster").click()
-    expect(page.locator(".way .now")).to_contain_text("undo window", timeout=PHASE_TIMEOUT_MILLISECONDS)
-    checker.check()
-    for menu in ("#organization-menu", "#account-menu"):
-        page.locator(menu).click()
-        checker.check()

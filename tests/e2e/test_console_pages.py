@@ -1,0 +1,122 @@
+"""Every page of the console, in a real browser. The tests share a member and her cluster."""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
+from tests.e2e.page_checks import PageChecker
+from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
+
+pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def ada(stack):
+    with browser() as context:
+        ada = BrowserUser(context.pages[0], stack.public_url)
+        ada.sign_up()
+        ada.read_mail()
+        ada.confirm()
+        ada.create_organization("Harbour Coffee")
+        yield ada
+
+
+@pytest.fixture(scope="module")
+def cluster_id(ada):
+    """The id of a cluster with a credential, a backup and an archive."""
+    ada.preview_cluster("orders")
+    cluster_id = ada.create_cluster()
+    ada.wait_for_phase("healthy")
+    ada.open(f"/clusters/{cluster_id}/backups")
+    ada.page.get_by_role("button", name="Back up now").click()
+    ada.open("/backups")
+    expect(ada.page.locator("#backup-rows")).to_contain_text("Completed", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    ada.open(f"/clusters/{cluster_id}/archive")
+    ada.page.get_by_role("button", name="Save setting").click()
+    ada.wait_for_phase("healthy")
+    return cluster_id
+
+
+@pytest.fixture
+def checker(ada):
+    checker = PageChecker(ada)
+    yield checker
+    errors, ada.errors = ada.errors, []
+    assert (checker.findings, errors) == ([], [])
+
+
+def test_pages_of_a_cluster(ada, checker, cluster_id):
+    cluster = f"/clusters/{cluster_id}"
+    checker.crawl(cluster, f"{cluster}/upgrade", follows=lambda link: link.startswith(cluster))
+    assert {"/clusters/*/view/monitors", "/clusters/*/credentials/*/revoke"} <= checker.checked
+
+
+def test_pages_of_an_organization_and_an_account(ada, checker, cluster_id):
+    page = ada.page
+    ada.open("/api-credentials")
+    page.get_by_label("Name").fill("deployments")
+    page.get_by_label("View clusters").check()
+    page.get_by_role("button", name="Create credential").click()
+    checker.check()
+    ada.open("/members")
+    page.get_by_label("E-mail address").fill(f"guest-{ada.email}")
+    page.get_by_role("button", name="Send invitation").click()
+    ada.open("/accounts/2fa/totp/activate/")
+    checker.check()
+    page.get_by_label("Password").fill(PASSWORD)
+    page.get_by_role("button", name="Confirm").click()
+    page.wait_for_url("**/totp/activate/")
+    operation = page.request.get(f"{ada.public_url}/api/v1/operations").json()["items"][0]["id"]
+    member = page.request.get(f"{ada.public_url}/api/v1/members").json()["items"][0]["id"]
+    ada.open("/mailbox")
+    invitation = page.locator(f"article:has-text('guest-{ada.email}') a").first.inner_text()
+    # Nothing links to these pages for this user.
+    unlinked = (
+        invitation.removeprefix(ada.public_url),
+        f"/operations/{operation}/force",
+        f"/members/{member}/remove",
+        f"/members/{member}/transfer",
+        "/accounts/logout/",
+    )
+    # So far this page has been checked only with the new secret on it.
+    checker.checked.remove("/api-credentials")
+    checker.crawl("/clusters", *unlinked, follows=lambda link: not link.startswith(f"/clusters/{cluster_id}"))
+    assert {"/audit", "/backups/*/restore", "/accounts/2fa/"} <= checker.checked
+
+
+def test_pages_of_a_point_in_time(ada, checker, cluster_id):
+    page = ada.page
+    page.context.new_cdp_session(page).send("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Tokyo"})
+    ada.open("/clusters")  # This page reports the zone.
+    ada.open(f"/clusters/{cluster_id}/backups")
+    latest = page.locator("#archive-range a").last
+    expect(latest).to_contain_text("UTC+9", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    checker.check()
+    latest.click()
+    expect(page.get_by_label("Date and time (Asia/Tokyo)")).to_be_visible()
+    checker.check()
+    page.get_by_role("link", name="Restore to this time").click()
+    checker.check()
+
+
+def test_pages_of_a_former_engine(ada, checker, stack, cluster_id):
+    check_former_engine_pages(ada, checker, stack, cluster_id)
+
+
+def test_overview_and_menus_during_an_operation(ada, checker, cluster_id):
+    """The undo window keeps a deletion open."""
+    page = ada.page
+    ada.open(f"/clusters/{cluster_id}/delete")
+    page.get_by_label("Type the cluster’s name").fill("orders")
+    page.get_by_role("button", name="Delete cluster").click()
+    expect(page.locator(".way .now")).to_contain_text("undo window", timeout=PHASE_TIMEOUT_MILLISECONDS)
+    checker.check()
+    for menu in ("#organization-menu", "#account-menu"):
+        page.locator(menu).click()
+        checker.check()
+
+
+def test_pages_of_second_factors(ada, checker, stack):
+    check_second_factor_pages(ada, checker, stack)
