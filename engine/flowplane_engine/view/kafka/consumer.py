@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from aiokafka.consumer.fetcher import READ_COMMITTED, PartitionRecords
 from aiokafka.protocol.fetch import FetchRequest
 from aiokafka.protocol.offset import OffsetRequest
-from aiokafka.record.memory_records import MemoryRecords
 from aiokafka.structs import TopicPartition
 
+from flowplane_engine.view.kafka.batches import MAX_UNPACKED_BYTES, Batches, UnpackedTooLarge
 from flowplane_engine.view.kafka.client import KafkaClient, Partition
 from flowplane_engine.view.kafka.errors import check_code, to_failure
 
@@ -51,12 +51,19 @@ class Record(NamedTuple):
         return len(self.key or b"") + len(self.value or b"") + sum(map(len, self.headers.values()))
 
 
+class Unreadable(NamedTuple):
+    """Why some records cannot be read, and the offset after them."""
+
+    reason: str
+    end: int
+
+
 class Fetched:
     """What a broker has sent of one partition.
 
     Attributes:
         is_out_of_range: the partition does not have the offset, so there are no records.
-        is_damaged: its records have ended early, because the one at `next_offset` cannot be read.
+        unreadable: set if its records have ended early, because those from `next_offset` on cannot be read.
         end: the offset after the partition's last committed record.
     """
 
@@ -64,11 +71,12 @@ class Fetched:
         self, partition: Partition, offset: int, code: int, end: int, aborted: object, content: bytes | None
     ) -> None:
         self.partition, self.end = partition, end
-        self.is_out_of_range, self.is_empty, self.is_damaged = code == _OUT_OF_RANGE, not content, False
+        self.is_out_of_range, self.is_empty = code == _OUT_OF_RANGE, not content
+        self.unreadable: Unreadable | None = None
         self.failure = to_failure(code, partition.topic) if code and not self.is_out_of_range else None
         self._records = PartitionRecords(
             TopicPartition(*partition),
-            MemoryRecords(content or b""),
+            Batches(content or b""),
             aborted,
             offset,
             key_deserializer=None,
@@ -88,8 +96,11 @@ class Fetched:
             for it in self._records:
                 headers = {name.lower(): value or b"" for name, value in it.headers}
                 yield Record(self.partition, it.offset, it.timestamp, it.key, it.value, headers)
+        except UnpackedTooLarge as batch:
+            reason = f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB."
+            self.unreadable = Unreadable(reason, max(batch.end, self.next_offset + 1))
         except Exception:  # noqa: BLE001 - each codec has its own errors
-            self.is_damaged = True
+            self.unreadable = Unreadable("The record's batch cannot be unpacked.", self.next_offset + 1)
 
 
 class Consumer(KafkaClient):

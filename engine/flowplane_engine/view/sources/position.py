@@ -52,9 +52,9 @@ class Tally(msgspec.Struct):
     error: str | None = None
     error_at: int | None = None
 
-    def skip(self, partition: Partition, offset: int, reason: str) -> None:
-        """Count a record that cannot be used."""
-        self.skipped_count += 1
+    def skip(self, partition: Partition, offset: int, reason: str, count: int = 1) -> None:
+        """Count the records from an offset on that cannot be used."""
+        self.skipped_count += count
         self.skips = [Skip(*partition, offset, reason[:_MAX_REASON_LENGTH]), *self.skips[: _SHOWN_SKIPS - 1]]
 
 

@@ -185,9 +185,9 @@ class Reader(ABC):
 
     async def _pass_gap(self, part: Fetched) -> None:
         partition, offset = part.partition, part.next_offset
-        if part.is_damaged:
-            with self.position.advancing({partition: offset + 1}) as tally:
-                tally.skip(partition, offset, "The record's batch cannot be unpacked.")
+        if part.unreadable:
+            with self.position.advancing({partition: part.unreadable.end}) as tally:
+                tally.skip(partition, offset, part.unreadable.reason, count=part.unreadable.end - offset)
         elif part.is_out_of_range:
             first = resumed = (await self._consumer.find_offsets([partition], Edge.EARLIEST))[partition]
             # Beyond the end, the topic was created again or has lost its newest records.

@@ -10,6 +10,7 @@ from aiokafka.record.util import calc_crc32c
 from cloudevents.core.bindings.kafka import to_binary_event, to_structured_event
 from cloudevents.core.v1.event import CloudEvent
 from flowplane_engine.view.kafka import producer
+from flowplane_engine.view.kafka.batches import MAX_UNPACKED_BYTES
 from flowplane_engine.view.kafka.client import Partition
 from flowplane_engine.view.kafka.consumer import Record
 from flowplane_engine.view.kafka.settings import KafkaSettings
@@ -118,6 +119,16 @@ def test_a_batch_that_cannot_be_unpacked_is_skipped(client, kafka, monkeypatch):
     kafka.send(topic, event(1, "spoilt"))
     source = client.wait_for(client.add(topic), taken_count=1, skipped_count=2)
     assert (source["skips"][0]["offset"], "cannot be unpacked" in source["skips"][0]["reason"]) == (1, True)
+
+
+def test_a_batch_that_unpacks_to_too_much_is_skipped_whole(client, kafka):
+    topic = kafka.create_topic()
+    options = {"compression_type": "zstd", "max_batch_size": 2**25, "max_request_size": 2**25, "linger_ms": 2000}
+    kafka.send(topic, event(0, "packed"), b"0" * MAX_UNPACKED_BYTES, **options)
+    kafka.send(topic, event(1, "packed"), compression_type="zstd")
+    source = client.wait_for(client.add(topic), taken_count=1, skipped_count=2)
+    reason = "The record's batch cannot be unpacked within 16 MiB."
+    assert [(it["offset"], it["reason"]) for it in source["skips"]] == [(0, reason)]
 
 
 def test_a_killed_view_loses_and_repeats_nothing(client, kafka, node):
