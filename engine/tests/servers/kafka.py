@@ -4,7 +4,6 @@ import argparse
 import asyncio
 import itertools
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -15,6 +14,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from tests.rpc.certificates import issue
 from tests.servers.maven import java, provide_program
+from tests.servers.processes import reserve_port
 
 FILES = Path(__file__).parent / "kafka_files"
 SHA256 = "9a799a4dc18072de8fed888cac43739681426dc3be2909b8187c816a3b2effef"
@@ -35,6 +35,7 @@ class Kafka:
     def __init__(self, addresses, relay_address, certificate):
         self.address, self.relayed_address = addresses["PLAIN"], addresses["RELAYED"]
         self.tls_address, self.sasl_address = addresses["TLS"], addresses["SASL"]
+        self.controller_address = addresses["CONTROLLER"]
         self.relay_address, self.certificate = relay_address, certificate
         self._numbers = itertools.count(1)
 
@@ -47,12 +48,14 @@ class Kafka:
         finally:
             await client.close()
 
-    def create_topic(self, partitions=1, config=None):
-        """Return the name of a new topic."""
+    def create_topic(self, partitions=1, config=None, replicas=None):
+        """Return the name of a new topic. `replicas` has the ids of each partition's brokers, its leader first."""
 
         async def create(topic):
             async with self.admin() as admin:
-                await admin.create_topics([NewTopic(topic, partitions, 1, topic_configs=config)])
+                await admin.create_topics(
+                    [NewTopic(topic, -1, -1, dict(enumerate(replicas or [[1]] * partitions)), config)]
+                )
             # The broker leads the partitions only a moment later, and the consumer waits for that.
             async with AIOKafkaConsumer(bootstrap_servers=self.address) as consumer:
                 await consumer.end_offsets([TopicPartition(topic, number) for number in range(partitions)])
@@ -85,51 +88,63 @@ class Kafka:
 @contextmanager
 def running_kafka(folder, port=0):
     """Yield a broker whose data is in a folder. `port` is that of its `address`."""
-    program = provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java")
     with ExitStack() as stack:
         ports = {"PLAIN": port, "RELAYED": 0, "TLS": 0, "SASL": 0, "CONTROLLER": 0}
-        addresses = {name: stack.enter_context(_reserve(HOST, number)) for name, number in ports.items()}
-        relay_address = stack.enter_context(_reserve(RELAY_HOST, 0))
+        addresses = {name: _reserve(stack, HOST, number) for name, number in ports.items()}
+        relay_address = _reserve(stack, RELAY_HOST)
         certificate, key = issue()
         (folder / "broker.pem").write_bytes(key + certificate)
-        properties = _write_properties(folder, addresses, relay_address)
         users = [f"--add-scram=SCRAM-SHA-{bits}=[name={USERNAME},password={PASSWORD}]" for bits in (256, 512)]
-        formatting = "format", "--config", properties, "--cluster-id", "Zmxvd3BsYW5lLWthZmthLQ", *users
-        options = "-Djava.net.preferIPv4Stack=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
-        command = [*java(program, 192), *options, "Broker", properties, *formatting]
-        process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        assert b"ready\n" in process.stdout, "Kafka did not start. Its errors are above."
+        stack.enter_context(_serving(folder, _make_properties(folder, addresses, relay_address), *users))
         yield Kafka(addresses, relay_address, certificate.decode())
 
 
 @contextmanager
-def _reserve(host, port):
-    # Bound but not listening: the broker can listen there, and the system will not reassign the port meanwhile.
-    with socket.socket() as reserved:
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            reserved.bind((host, port))
-        except (OSError, OverflowError) as error:
-            sys.exit(f"Kafka cannot listen on port {port}: {error}. Choose another one, as in `make kafka PORT=9192`.")
-        yield f"{host}:{reserved.getsockname()[1]}"
+def second_broker(folder, kafka):
+    """Add a broker with the id 2. It is killed at the end of the block."""
+    with ExitStack() as stack:
+        properties = {
+            "node.id": 2,
+            "process.roles": "broker",
+            "listeners": f"PLAIN://{_reserve(stack, HOST)}",
+            "controller.quorum.voters": f"1@{kafka.controller_address}",
+        }
+        with _serving(folder, properties):
+            yield
 
 
-def _write_properties(folder, addresses, relay_address):
+@contextmanager
+def _serving(folder, properties, *formatting):
+    program = provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java")
+    file, properties = folder / "server.properties", properties | {"log.dirs": folder / "data"}
+    file.write_text((FILES / file.name).read_text() + "".join(f"{name}={it}\n" for name, it in properties.items()))
+    formatting = "format", "--config", file, "--cluster-id", "Zmxvd3BsYW5lLWthZmthLQ", *formatting
+    options = "-Djava.net.preferIPv4Stack=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
+    command = [*java(program, 192), *options, "Broker", file, *formatting]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert b"ready\n" in process.stdout, "Kafka did not start. Its errors are above."
+        yield
+
+
+def _reserve(stack, host, port=0):
+    try:
+        return f"{host}:{stack.enter_context(reserve_port(host, port))}"
+    except (OSError, OverflowError) as error:
+        sys.exit(f"Kafka cannot listen on port {port}: {error}. Choose another one, as in `make kafka PORT=9192`.")
+
+
+def _make_properties(folder, addresses, relay_address):
     def join(listeners):
         return ",".join(f"{name}://{address}" for name, address in listeners.items())
 
     login = f'org.apache.kafka.common.security.plain.PlainLoginModule required user_{USERNAME}="{PASSWORD}";'
-    own = {
+    return {
         "listeners": join(addresses),
         "advertised.listeners": join(addresses | {"RELAYED": relay_address}),
         "controller.quorum.voters": f"1@{addresses['CONTROLLER']}",
-        "log.dirs": folder / "data",
         "ssl.keystore.location": folder / "broker.pem",
         "listener.name.sasl.plain.sasl.jaas.config": login,
     }
-    file = folder / "server.properties"
-    file.write_text((FILES / file.name).read_text() + "".join(f"{name}={value}\n" for name, value in own.items()))
-    return file
 
 
 def main():

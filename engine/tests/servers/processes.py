@@ -8,11 +8,11 @@ from tests.cluster.client import wait_until
 
 
 @contextmanager
-def reserve_port():
+def reserve_port(host="127.0.0.1", port=0):
     """Bind without listening: a server can listen there, and the system will not reassign the port meanwhile."""
     with socket.socket() as reserved:
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
+        reserved.bind((host, port))
         yield reserved.getsockname()[1]
 
 
