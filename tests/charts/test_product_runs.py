@@ -25,6 +25,8 @@ from pyrage import x25519
 
 from common import __version__
 from embedded.http_client import UserClient, confirmation_path, wait_for
+from embedded.sample_monitors import DEFINITIONS, send_sample_events
+from embedded.sample_orders import SampleShop
 from provisioning.backends.engine.store import BackupStore
 from testbed.bed import NODE_ADDRESS
 from testbed.build import HELM
@@ -260,6 +262,25 @@ def test_a_stock_client_fulfils_orders_through_the_edge(
     eventually(lambda: customer.request("GET", completed).json().get("items"), seconds=60)
     key = customer.api("GET", completed)["items"][0]["key"]
     assert customer.api("GET", f"{instances}/{key}")["variables"]["items"]
+
+
+def test_a_monitor_joins_outside_events_with_an_instance_and_survives_its_pod(
+    kubernetes: Kubernetes, customer: Customer, cluster: dict[str, Any]
+) -> None:
+    view, variables = f"/clusters/{cluster['id']}/view", credentials(customer, cluster)
+    shop = SampleShop(variables)
+    shop.fill()
+    send_sample_events(shop)
+    orchestrated, _ = [customer.api("POST", f"{view}/monitors", definition)["id"] for definition in DEFINITIONS]
+
+    def has_both_sides() -> bool:
+        steps = customer.request("GET", f"{view}/monitors/{orchestrated}/steps?key=10468").json().get("items", [])
+        return {"event", "serviceTask"} <= {step["activity"]["kind"] for step in steps}
+
+    assert eventually(has_both_sides, seconds=120)
+    namespace_of(kubernetes, cluster).kubectl("delete", "pod/engine-0")
+    assert eventually(has_both_sides, seconds=300)
+    customer.wait_for_phase(cluster["id"], "healthy")
 
 
 def test_modified_network_policies_are_repaired_promptly(kubernetes: Kubernetes, cluster: dict[str, Any]) -> None:
