@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.http import HttpResponse
 from django.shortcuts import redirect
-from django.views.decorators.http import require_GET, require_POST
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError
 from console.monitors.forms import ModelForm
@@ -21,10 +21,12 @@ def comparison(page: ViewPage, monitor_id: str) -> HttpResponse:
     return _render(page, monitor_id, ModelForm())
 
 
-@require_POST
+@require_http_methods(["GET", "POST"])
 @view_page("monitors", Permission.WORKFLOWS_WRITE)
 def model_upload(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Store a model, in place of an earlier one."""
+    if page.request.method == "GET":  # a refused upload leaves the browser at this address
+        return redirect(page.url("monitor_comparison", monitor_id))
     form = ModelForm(page.request.POST, page.request.FILES)
     if form.is_valid():
         try:

@@ -78,7 +78,7 @@ def encode(body: Mapping[str, Any]) -> bytes:
     try:
         return json.dumps(body, allow_nan=False).encode()
     except (ValueError, RecursionError):
-        raise InvalidRequest("The repair has a number that is not finite, or is nested too deeply.") from None
+        raise InvalidRequest("The request has a number that is not finite, or is nested too deeply.") from None
 
 
 def send(

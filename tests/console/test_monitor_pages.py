@@ -165,6 +165,7 @@ def test_a_model_is_uploaded_compared_and_removed(user, monitor):
         response = upload(user, monitor, content)
         assert (response.status_code, sentence in response.text) == (422, True)
     assert not response.wsgi_request.FILES
+    assert user.get(response.wsgi_request.path)["Location"] == f"{monitor}/comparison"
     text = wait_for_text(user, upload(user, monitor, ORDER_MODEL.ljust(2**20))["Location"], "Deviations")
     assert (figures_in(text)["Cases that fit"], "mine.bpmn" in text) == ("97 %", True)
     assert keys_in(follow(user, text, r'href="([^"]+\?variant=[^"]+)')) == ["key-unpaid"]
