@@ -49,7 +49,7 @@ class Kafka:
             await client.close()
 
     def create_topic(self, partitions=1, config=None, replicas=None):
-        """Return the name of a new topic. `replicas` has the ids of each partition's brokers, its leader first."""
+        """Return the name of a new topic. `replicas` has each partition's broker ids, the leader first."""
 
         async def create(topic):
             async with self.admin() as admin:

@@ -1,4 +1,4 @@
-"""A source and an export on a Kafka of two brokers, one of which dies."""
+"""A source and an export on a Kafka whose second broker is killed."""
 
 import json
 
