@@ -10,7 +10,7 @@ from tests.servers.kafka import running_kafka, second_broker
 from tests.view.events_out.scenario import ONE_TASK, drop_repeats
 from tests.view.sources.reading import OPTIONS, SourceClient, event
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.timeout(900)]
 
 STEPS = ["instance.started", "element.started", "element.completed", "element.started"]
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import gzip
 import io
 import mmap
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import cramjam
+from aiokafka.errors import CorruptRecordException
 from aiokafka.record.memory_records import MemoryRecords
 
 if TYPE_CHECKING:
@@ -19,21 +20,53 @@ _GZIP, _SNAPPY, _LZ4, _ZSTD = 1, 2, 3, 4
 _SNAPPY_BLOCKS: Final = b"\x82SNAPPY\0"
 _PREFIX_BYTES: Final = 12
 _FORMAT_AT: Final = 16
+_CURRENT_FORMAT: Final = 2
 # By a batch's format: the place of its codec, and that of its packed records.
 _LAYOUTS: Final = {0: (17, 26), 1: (17, 34), 2: (22, 61)}
 
 
 class UnpackedTooLarge(Exception):
-    """A batch unpacks to more than the limit, or not at all. `end` is the offset after it."""
+    """A batch unpacks to more than the limit, or not at all."""
 
-    def __init__(self, end: int) -> None:
-        self.end = end
+
+class Batch:
+    """Stands in for one of aiokafka's, and checks its size when its records are read.
+
+    Attributes:
+        end: the offset after it.
+        count: of its records, which are fewer than its offsets in a compacted topic.
+    """
+
+    def __init__(self, batch: Any, content: memoryview) -> None:
+        codec_at, records_at = _LAYOUTS[content[_FORMAT_AT]]
+        self._batch, self._codec, self._packed = batch, content[codec_at] & 0b111, content[records_at:]
+        if content[_FORMAT_AT] == _CURRENT_FORMAT:
+            self.end, self.count = int(batch.next_offset), int.from_bytes(content[records_at - 4 : records_at])
+        else:  # it has the offset of its last record, and no count
+            self.end, self.count = int.from_bytes(content[:8]) + 1, 1
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._batch, name)
+
+    def __iter__(self) -> Iterator[object]:
+        if not _fits(self._codec, self._packed):
+            raise UnpackedTooLarge
+        return iter(self._batch)
+
+    def __next__(self) -> object:
+        # aiokafka reads the marker at a transaction's end in this way.
+        return next(iter(self))
 
 
 class Batches:
-    """Stands in for aiokafka's `MemoryRecords`."""
+    """Stands in for aiokafka's `MemoryRecords`.
+
+    Attributes:
+        current: the batch that is being read. None if that is damaged, so that its offsets cannot be trusted.
+    """
 
     def __init__(self, content: bytes) -> None:
+        self.current: Batch | None = None
         self._batches = MemoryRecords(content)
         self._rest = memoryview(content)
 
@@ -41,17 +74,15 @@ class Batches:
         """Return whether a whole batch is left. A broker may cut the last one off."""
         return bool(self._batches.has_next())
 
-    def next_batch(self) -> object:
-        """Return the next batch. Raises `UnpackedTooLarge`."""
+    def next_batch(self) -> Batch:
+        """Return the next batch, whose checksum is right."""
         size = _PREFIX_BYTES + int.from_bytes(self._rest[8:_PREFIX_BYTES])
-        batch, self._rest = self._rest[:size], self._rest[size:]
-        codec_at, records_at = _LAYOUTS[batch[_FORMAT_AT]]
-        found = self._batches.next_batch()
-        # With a wrong checksum its offsets cannot be trusted, and aiokafka will not unpack it.
-        if not _fits(batch[codec_at] & 0b111, batch[records_at:]) and found.validate_crc():
-            # A batch in an older format has the offset of its last record.
-            raise UnpackedTooLarge(getattr(found, "next_offset", int.from_bytes(batch[:8]) + 1))
-        return found
+        content, self._rest, self.current = self._rest[:size], self._rest[size:], None
+        batch = self._batches.next_batch()
+        if not batch.validate_crc():
+            raise CorruptRecordException
+        self.current = Batch(batch, content)
+        return self.current
 
 
 def _fits(codec: int, packed: memoryview) -> bool:

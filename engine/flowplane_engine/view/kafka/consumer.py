@@ -6,6 +6,7 @@ import asyncio
 import random
 from collections import defaultdict
 from enum import IntEnum
+from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from aiokafka.consumer.fetcher import READ_COMMITTED, PartitionRecords
@@ -48,13 +49,14 @@ class Record(NamedTuple):
     @property
     def size(self) -> int:
         """About how many bytes it holds."""
-        return len(self.key or b"") + len(self.value or b"") + sum(map(len, self.headers.values()))
+        return len(self.key or b"") + len(self.value or b"") + sum(map(len, chain(*self.headers.items())))
 
 
 class Unreadable(NamedTuple):
-    """Why some records cannot be read, and the offset after them."""
+    """Why the rest of a batch cannot be read, how many records that is, and the offset after them."""
 
     reason: str
+    record_count: int
     end: int
 
 
@@ -74,14 +76,15 @@ class Fetched:
         self.is_out_of_range, self.is_empty = code == _OUT_OF_RANGE, not content
         self.unreadable: Unreadable | None = None
         self.failure = to_failure(code, partition.topic) if code and not self.is_out_of_range else None
+        self._batches = Batches(content or b"")
         self._records = PartitionRecords(
             TopicPartition(*partition),
-            Batches(content or b""),
+            self._batches,
             aborted,
             offset,
             key_deserializer=None,
             value_deserializer=None,
-            check_crcs=True,
+            check_crcs=False,
             isolation_level=READ_COMMITTED,
         )
 
@@ -96,11 +99,17 @@ class Fetched:
             for it in self._records:
                 headers = {name.lower(): value or b"" for name, value in it.headers}
                 yield Record(self.partition, it.offset, it.timestamp, it.key, it.value, headers)
-        except UnpackedTooLarge as batch:
-            reason = f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB."
-            self.unreadable = Unreadable(reason, max(batch.end, self.next_offset + 1))
+        except UnpackedTooLarge:
+            self._give_up(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
         except Exception:  # noqa: BLE001 - each codec has its own errors
-            self.unreadable = Unreadable("The record's batch cannot be unpacked.", self.next_offset + 1)
+            self._give_up("The record's batch cannot be unpacked.")
+
+    def _give_up(self, reason: str) -> None:
+        batch, offset = self._batches.current, self.next_offset
+        if batch is None or batch.end <= offset:
+            self.unreadable = Unreadable(reason, 1, offset + 1)
+        else:
+            self.unreadable = Unreadable(reason, min(batch.count, batch.end - offset), batch.end)
 
 
 class Consumer(KafkaClient):

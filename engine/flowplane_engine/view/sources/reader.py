@@ -186,8 +186,10 @@ class Reader(ABC):
     async def _pass_gap(self, part: Fetched) -> None:
         partition, offset = part.partition, part.next_offset
         if part.unreadable:
-            with self.position.advancing({partition: part.unreadable.end}) as tally:
-                tally.skip(partition, offset, part.unreadable.reason, count=part.unreadable.end - offset)
+            reason, count, end = part.unreadable
+            with self.position.advancing({partition: end}) as tally:
+                if count:  # compaction may leave a transaction's marker without its record
+                    tally.skip(partition, offset, reason, count)
         elif part.is_out_of_range:
             first = resumed = (await self._consumer.find_offsets([partition], Edge.EARLIEST))[partition]
             # Beyond the end, the topic was created again or has lost its newest records.

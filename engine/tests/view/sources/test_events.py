@@ -118,7 +118,7 @@ def test_a_batch_that_cannot_be_unpacked_is_skipped(client, kafka, monkeypatch):
     asyncio.run(send(topic := kafka.create_topic()))
     kafka.send(topic, event(1, "spoilt"))
     source = client.wait_for(client.add(topic), taken_count=1, skipped_count=2)
-    assert (source["skips"][0]["offset"], "cannot be unpacked" in source["skips"][0]["reason"]) == (1, True)
+    assert [(it["offset"], it["reason"]) for it in source["skips"]] == [(0, "The record's batch cannot be unpacked.")]
 
 
 def test_a_batch_that_unpacks_to_too_much_is_skipped_whole(client, kafka):
