@@ -84,7 +84,7 @@ class Fetched:
             offset,
             key_deserializer=None,
             value_deserializer=None,
-            check_crcs=False,
+            check_crcs=False,  # `Batches` does
             isolation_level=READ_COMMITTED,
         )
 
