@@ -61,6 +61,14 @@ def test_a_batch_is_read_up_to_the_limit_and_passed_over_beyond_it(build, codec)
     assert (fetched.next_offset, fetched.unreadable.end) == (2, 4)
 
 
+@pytest.mark.parametrize("codec", [0, GZIP, SNAPPY, LZ4, ZSTD])
+def test_a_batch_is_passed_over_if_a_record_has_too_many_headers(codec):
+    _, records = read(pack(codec, [b"a" * 20_000, None], headers=[("", b"")] * 10_000))
+    assert len(records) == 2
+    fetched, records = read(pack(codec, [b"a" * 20_000, None], headers=[("", b"")] * 10_001))
+    assert (records, fetched.unreadable) == ([], ("A record of this batch has more than 10,000 headers.", 2, 2))
+
+
 def test_a_compacted_batch_counts_its_records_and_not_its_offsets():
     fetched, _ = read(pack(ZSTD, [b"b" * LIMIT] * 2, step=1000))
     assert fetched.unreadable[1:] == (2, 1001)

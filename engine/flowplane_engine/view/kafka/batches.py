@@ -10,11 +10,14 @@ from typing import TYPE_CHECKING, Any, Final
 import cramjam
 from aiokafka.errors import CorruptRecordException
 from aiokafka.record.memory_records import MemoryRecords
+from aiokafka.record.util import decode_varint_py
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 MAX_UNPACKED_BYTES: Final = 16 * 1024 * 1024
+# An empty header has 2 bytes in a batch, and takes more than 60 once aiokafka has read it.
+_MAX_HEADERS: Final = 10_000
 
 _GZIP, _SNAPPY, _LZ4, _ZSTD = 1, 2, 3, 4
 _SNAPPY_BLOCKS: Final = b"\x82SNAPPY\0"
@@ -25,8 +28,8 @@ _CURRENT_FORMAT: Final = 2
 _LAYOUTS: Final = {0: (17, 26), 1: (17, 34), 2: (22, 61)}
 
 
-class UnpackedTooLarge(Exception):
-    """A batch unpacks to more than the limit, or not at all."""
+class BatchTooLarge(Exception):
+    """Reading a batch would take too much memory. The message says why."""
 
 
 class Batch:
@@ -40,7 +43,8 @@ class Batch:
     def __init__(self, batch: Any, content: memoryview) -> None:
         codec_at, records_at = _LAYOUTS[content[_FORMAT_AT]]
         self._batch, self._codec, self._packed = batch, content[codec_at] & 0b111, content[records_at:]
-        if content[_FORMAT_AT] == _CURRENT_FORMAT:
+        self._is_current = content[_FORMAT_AT] == _CURRENT_FORMAT
+        if self._is_current:
             self.end, self.count = int(batch.next_offset), int.from_bytes(content[records_at - 4 : records_at])
         else:  # it has the offset of its last record, and no count
             self.end, self.count = int.from_bytes(content[:8]) + 1, 1
@@ -49,13 +53,18 @@ class Batch:
         return getattr(self._batch, name)
 
     def __iter__(self) -> Iterator[object]:
-        if not _fits(self._codec, self._packed):
-            raise UnpackedTooLarge
+        self._check_size()
         return iter(self._batch)
 
     def __next__(self) -> object:
         # aiokafka reads the marker at a transaction's end in this way.
         return next(iter(self))
+
+    def _check_size(self) -> None:
+        if (records := _unpack(self._codec, self._packed)) is None:
+            raise BatchTooLarge(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
+        if self._is_current and _has_too_many_headers(records):
+            raise BatchTooLarge(f"A record of this batch has more than {_MAX_HEADERS:,} headers.")
 
 
 class Batches:
@@ -85,20 +94,43 @@ class Batches:
         return self.current
 
 
-def _fits(codec: int, packed: memoryview) -> bool:
-    if codec == _GZIP:
-        with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:
-            return stream.seek(MAX_UNPACKED_BYTES + 1) <= MAX_UNPACKED_BYTES
-    if codec == _SNAPPY:
-        return sum(map(cramjam.snappy.decompress_raw_len, _split_snappy(packed))) <= MAX_UNPACKED_BYTES
-    if codec in (_LZ4, _ZSTD):
-        # Only the pages that are written take memory.
-        with mmap.mmap(-1, MAX_UNPACKED_BYTES) as space:
-            try:
-                (cramjam.lz4 if codec == _LZ4 else cramjam.zstd).decompress_into(packed, space)
-            except cramjam.DecompressionError:
-                return False
-    return True
+def _unpack(codec: int, packed: memoryview) -> memoryview | None:
+    """Return None for what is beyond the limit."""
+    if codec not in (_GZIP, _SNAPPY, _LZ4, _ZSTD):
+        return packed
+    # Only the pages that are written take memory.
+    space, size = memoryview(mmap.mmap(-1, MAX_UNPACKED_BYTES + 1)), 0
+    try:
+        if codec == _GZIP:
+            with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:
+                size = stream.readinto(space)
+        elif codec == _SNAPPY:
+            for block in _split_snappy(packed):
+                size += cramjam.snappy.decompress_raw_into(block, space[size:])
+        else:
+            size = (cramjam.lz4 if codec == _LZ4 else cramjam.zstd).decompress_into(packed, space)
+    except cramjam.DecompressionError:
+        return None
+    return space[:size] if size <= MAX_UNPACKED_BYTES else None
+
+
+def _has_too_many_headers(records: memoryview) -> bool:
+    at = 0
+    while len(records) - at > 2 * _MAX_HEADERS:
+        size, at = decode_varint_py(records, at)
+        if size > 2 * _MAX_HEADERS and _count_headers(records, at) > _MAX_HEADERS:
+            return True
+        at += max(size, 0)
+    return False
+
+
+def _count_headers(records: memoryview, at: int) -> int:
+    _, at = decode_varint_py(records, at + 1)  # the time, after a byte of attributes
+    _, at = decode_varint_py(records, at)  # the offset
+    for _part in ("key", "value"):
+        size, at = decode_varint_py(records, at)
+        at += max(size, 0)
+    return int(decode_varint_py(records, at)[0])
 
 
 def _split_snappy(packed: memoryview) -> Iterator[memoryview]:

@@ -14,7 +14,7 @@ from aiokafka.protocol.fetch import FetchRequest
 from aiokafka.protocol.offset import OffsetRequest
 from aiokafka.structs import TopicPartition
 
-from flowplane_engine.view.kafka.batches import MAX_UNPACKED_BYTES, Batches, UnpackedTooLarge
+from flowplane_engine.view.kafka.batches import Batches, BatchTooLarge
 from flowplane_engine.view.kafka.client import KafkaClient, Partition
 from flowplane_engine.view.kafka.errors import check_code, to_failure
 
@@ -99,8 +99,8 @@ class Fetched:
             for it in self._records:
                 headers = {name.lower(): value or b"" for name, value in it.headers}
                 yield Record(self.partition, it.offset, it.timestamp, it.key, it.value, headers)
-        except UnpackedTooLarge:
-            self._give_up(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
+        except BatchTooLarge as error:
+            self._give_up(str(error))
         except Exception:  # noqa: BLE001 - each codec has its own errors
             self._give_up("The record's batch cannot be unpacked.")
 
