@@ -6,6 +6,7 @@ from email.utils import formatdate
 
 import pytest
 from flowplane_engine.core.tracing import Tracer
+from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.exports.destination import ExportFailed
 from flowplane_engine.view.exports.traces import collector
 from flowplane_engine.view.exports.traces.feed import PAGE_SPANS
@@ -190,6 +191,25 @@ def test_other_statuses_make_it_leave_the_spans_out(scenario, backend, status):
     export = scenario.export()
     assert (export["sent_count"], export["rejected_count"], len(backend.requests)) == (0, 4, 1)
     assert (str(status) in export["error"], "hidden" in export["error"]) == (True, False)
+
+
+def test_a_collector_that_takes_nothing_for_five_minutes_is_a_stall_until_it_does(scenario, backend, monkeypatch):
+    def wait(seconds):
+        now = exporter.read_wall_ms() + seconds * 1000
+        monkeypatch.setattr(exporter, "read_wall_ms", lambda: now)
+
+    def send(status):
+        backend.responses.append((status, {}, b""))
+        scenario.finish()
+        return scenario.export()["state"]
+
+    assert send(401) == "current"
+    wait(300)
+    assert scenario.stalls() == []
+    assert send(401) == "failing"
+    (stall,) = scenario.ask("stalls")["items"]
+    assert (stall["summary"], "401" in stall["explanation"]) == ("The destination rejects every record", True)
+    assert (send(200), scenario.stalls()) == ("current", [])
 
 
 def test_a_partial_success_is_counted_and_not_repeated(scenario, backend):

@@ -61,6 +61,8 @@ class Exporter:
         self._position = journal.read_position(export.id)
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
+        self._rejecting_since: int | None = None
+        self._rejects_all = False
 
     def describe(self) -> dict[str, Any]:
         """Return the export's progress as JSON."""
@@ -79,7 +81,7 @@ class Exporter:
     def find_lag(self) -> Stall | None:
         """Return the export's stall, if it has one."""
         if (lag_ms := self._measure_lag()) < self._max_lag_ms:
-            return None
+            return self._find_rejection()
         if self._position.failing_since:
             explanation = f"{self._position.error} The engine is not affected."
             advice = f"Check the destination, and the export’s address and credentials. {_HISTORY}"
@@ -95,6 +97,15 @@ class Exporter:
             await self._keep_working()
         finally:
             await self.destination.close()
+
+    def _find_rejection(self) -> Stall | None:
+        """An export whose records are all left out never lags, although its destination gets nothing."""
+        if not (self._rejects_all and self._rejecting_since):
+            return None
+        since = self._follower.progress.now - (read_wall_ms() - self._rejecting_since)
+        summary, explanation = "The destination rejects every record", self.destination.rejection
+        advice = "Check the destination, or replace the export. The rejected records are not sent again."
+        return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
     async def _keep_working(self) -> None:
         retry_seconds = _IDLE_SECONDS
@@ -146,6 +157,7 @@ class Exporter:
         rejected = 0
         if page.records:
             rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
+            self._note_acceptance(has_taken_any=rejected < len(page.records))
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
         page.position.failing_since = None
@@ -167,6 +179,12 @@ class Exporter:
             self._cleaning = None
             self._note_error(f"Old records were not deleted. {error}")
 
+    def _note_acceptance(self, *, has_taken_any: bool) -> None:
+        now = read_wall_ms()
+        self._rejecting_since = None if has_taken_any else self._rejecting_since or now
+        # It takes a later rejection, so that one bad record before a quiet night opens no alert.
+        self._rejects_all = now - (self._rejecting_since or now) >= self._max_lag_ms
+
     def _note_failure(self, sentence: str) -> None:
         if self._position.failing_since is None:
             logger.warning("export_failed export=%s", self.export.id)
@@ -182,7 +200,7 @@ class Exporter:
         return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
 
     def _find_state(self, lag_ms: int) -> ExportState:
-        if self._position.failing_since:
+        if self._position.failing_since or self._rejects_all:
             return ExportState.FAILING
         if not self._follower.is_complete:
             return ExportState.WAITING
