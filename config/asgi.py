@@ -21,7 +21,7 @@ from config import wsgi  # sets Django up, which the imports below need
 from config.observability import is_private_var
 from config.parsers import PayloadTooLarge
 from config.problems import CONTENT_TYPE, HttpProblem, to_json
-from config.view_paths import cluster_of
+from config.view_paths import cluster_of, is_private
 
 _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 # Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens
@@ -45,7 +45,7 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
     received_bytes = 0
     is_for_view = cluster_of(scope["path"]) is not None
     # Each request is a task of its own, in which the server also logs what this function raises.
-    is_private_var.set(is_for_view)
+    is_private_var.set(is_private(scope["path"]))
     limit = _limit_of(scope)
     stack = AsyncExitStack()
 

@@ -20,7 +20,7 @@ from opentelemetry.trace import Span, SpanKind
 from prometheus_client import Histogram, disable_created_metrics
 
 from common.tracing import mark_failed, traced
-from config.view_paths import cluster_of
+from config.view_paths import is_private
 
 REQUEST_ID_HEADER = "X-Request-Id"
 # The key in `request.META` under which the apps read the id.
@@ -69,12 +69,12 @@ class LineFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         """Render the record with its known context fields."""
         request = _request_of(record)
-        is_private = is_private_var.get() or (request is not None and cluster_of(request.path) is not None)
+        is_redacted = is_private_var.get() or (request is not None and is_private(request.path))
         fields = {
             "at": datetime.fromtimestamp(record.created, tz=UTC).isoformat(timespec="milliseconds"),
             "level": record.levelname.lower(),
             "logger": record.name,
-            "message": _private_message(record) if is_private else record.getMessage(),
+            "message": _private_message(record) if is_redacted else record.getMessage(),
             "request_id": request_id_var.get() or (str(request.META.get(REQUEST_ID_KEY, "")) if request else ""),
         }
         extra = {name: str(getattr(record, name)) for name in _CONTEXT_FIELDS if hasattr(record, name)}
@@ -83,7 +83,7 @@ class LineFormatter(logging.Formatter):
         # Any client can send a wrong Host, and the traceback adds nothing to the message.
         if record.exc_info and not isinstance(record.exc_info[1], DisallowedHost):
             error = record.exc_info
-            fields["exception"] = _private_traceback(error[1]) if is_private else self.formatException(error)
+            fields["exception"] = _private_traceback(error[1]) if is_redacted else self.formatException(error)
         if self._as_json:
             return json.dumps(fields)
         context = " ".join(f"{name}={fields[name]}" for name in ("request_id", *extra) if fields.get(name))
@@ -103,7 +103,7 @@ class RequestMiddleware:
         request_id = given if _REQUEST_ID.fullmatch(given) else uuid.uuid4().hex
         request.META[REQUEST_ID_KEY] = request_id  # the apps below may not import this module
         token = request_id_var.set(request_id)
-        privacy = is_private_var.set(cluster_of(request.path) is not None)
+        privacy = is_private_var.set(is_private(request.path))
         started = time.monotonic()
         try:
             with traced("request", SpanKind.SERVER) as span:

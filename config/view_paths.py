@@ -1,4 +1,7 @@
-"""The paths below a cluster's `view/`, in the console and the REST API. They and their queries are workflow state."""
+"""The paths below a cluster's `view/`, in the console and the REST API. They and their queries are workflow state.
+
+So is the query of the console's finder, into which people type the names of processes.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ from django.shortcuts import resolve_url
 
 # Not anchored, so that a path with a mistake at its start is kept private too.
 _VIEW = re.compile(r"/clusters/+([^/]*)/+view\b")
+_FINDER = "/find"
 _RETURN_PAGE = "after-sign-in"
 _RETURN_COOKIE = "return_to"
 _RETURN_SECONDS = 900
@@ -24,6 +28,11 @@ def cluster_of(path: str) -> str | None:
     return found[1] if found else None
 
 
+def is_private(path: str) -> bool:
+    """Return whether a request for this path may name workflow state."""
+    return path == _FINDER or cluster_of(path) is not None
+
+
 class ViewPathMiddleware:
     """Keeps these paths and their responses out of caches, out of `Referer`, and out of the sign-in's session."""
 
@@ -32,16 +41,16 @@ class ViewPathMiddleware:
 
     def __call__(self, request: HttpRequest) -> HttpResponseBase:
         """Handle the request."""
-        cluster_id = cluster_of(request.path)
-        if cluster_id is None:
+        if not is_private(request.path):
             return self._get_response(request)
-        cluster_page = f"/clusters/{quote(cluster_id)}"
+        cluster_id, sign_in = cluster_of(request.path), resolve_url(settings.LOGIN_URL)
+        cluster_page = f"/clusters/{quote(cluster_id or '')}"
         if request.path == f"{cluster_page}/view/{_RETURN_PAGE}":
             response = _return(request, cluster_page)
         else:
             response = self._get_response(request)
-            if response.get("Location", "").startswith(f"{resolve_url(settings.LOGIN_URL)}?"):
-                response = _sign_in(request, cluster_page)
+            if response.get("Location", "").startswith(f"{sign_in}?"):
+                response = HttpResponseRedirect(sign_in) if cluster_id is None else _sign_in(request, cluster_page)
         response["Cache-Control"] = "no-store"
         response["Referrer-Policy"] = "strict-origin"
         return response

@@ -1,4 +1,4 @@
-"""The finder (Ctrl K): searches the pages, clusters, credentials, members, IDs and processes of an organization."""
+"""The finder (Ctrl K): searches the pages, clusters, credentials, members, IDs and workflows of an organization."""
 
 from __future__ import annotations
 
@@ -28,6 +28,8 @@ from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
 
 _MAX_MATCHES = 12
+# Each takes a request of its own, and a question to its view.
+_MAX_SEARCHED_VIEWS = 10
 _VIEW_PAGES = (
     ("Processes", "view_processes"),
     ("Instances", "view_instances"),
@@ -70,16 +72,33 @@ def find(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_GET
 @organization_page
 def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """The same below a cluster's view, whose addresses are kept private: the query may name an instance or process."""
+    """The same on a cluster's page, where the cluster's own view is asked first."""
     selectors.archive_source(actor, cluster_id)
-    # Only if nothing else matches, so that the way to a page never waits for an engine.
-    return _respond(request, actor, otherwise=_processes(actor, cluster_id))
+    return _respond(request, actor, cluster_id)
 
 
-def _respond(request: HttpRequest, actor: Actor, otherwise: Iterable[FinderEntry] = ()) -> HttpResponse:
+@require_GET
+@organization_page
+def find_in_view(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """List what one cluster's view has. The browser asks for each by itself, so that a slow one holds up no other."""
     query = request.GET.get("q", "").strip()
-    matches = _match(_entries(request, actor, query), query) or _match(otherwise, query)
-    context = {"query": query, "matches": matches}
+    matches = _match(_workflows(actor, selectors.cluster(actor, cluster_id), query), query)
+    return render(request, "console/parts/match_items.html", {"matches": matches})
+
+
+def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
+    query = request.GET.get("q", "").strip()
+    matches = _match(_entries(request, actor, query), query)
+    context: dict[str, object] = {"query": query}
+    # Only if nothing else matches, so that the way to a page never waits for an engine.
+    if not matches and Permission.WORKFLOWS_READ in actor.permissions:
+        if cluster_id:
+            matches = _match(_workflows(actor, selectors.cluster(actor, cluster_id), query), query)
+        if not matches:
+            others = [it for it, _ in selectors.cluster_names(actor) if it != cluster_id]
+            context["searched_ids"] = others[:_MAX_SEARCHED_VIEWS]
+            context["has_unsearched"] = len(others) > _MAX_SEARCHED_VIEWS
+    context["matches"] = matches
     if "HX-Request" in request.headers:
         return render(request, "console/parts/matches.html", context)
     if matches and "open" in request.GET:
@@ -94,13 +113,20 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
     return sorted(matches, key=lambda entry: entry.title.casefold() != query.casefold())
 
 
-def _processes(actor: Actor, cluster_id: UUID) -> Iterator[FinderEntry]:
-    """Yield a cluster's processes, if the actor may see them and its view answers."""
+def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
+    """Yield a cluster's processes and monitors, or the instance with this key, as far as its view tells the actor."""
+    cluster_id, name = detail.row.pk, detail.row.name
     with suppress(ControlPlaneError):
-        detail = selectors.cluster(actor, cluster_id)
+        if _INSTANCE_KEY.fullmatch(query):
+            workflows.ask(actor, detail, f"instances/{query}")
+            yield FinderEntry(f"Instance {query}", name, _url("view_instance", cluster_id, query))
+            return
         for process in workflows.ask(actor, detail, "processes")["items"]:
-            url = reverse("console:view_process", args=[cluster_id, process["process_id"]])
-            yield FinderEntry(process["name"], f"Process of {detail.row.name}", url, process["process_id"])
+            url = _url("view_process", cluster_id, process["process_id"])
+            yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
+        for monitor in workflows.ask(actor, detail, "monitors")["items"]:
+            url = _url("view_monitor", cluster_id, monitor["id"])
+            yield FinderEntry(monitor["name"], f"Monitor of {name}", url, monitor["id"])
 
 
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:
@@ -111,8 +137,7 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
     for detail in current:
         if _INSTANCE_KEY.fullmatch(query):
-            url = reverse("console:view_instance", args=[detail.row.pk, query])
-            yield FinderEntry(f"Instance {query}", detail.row.name, url)
+            yield FinderEntry(f"Instance {query}", detail.row.name, _url("view_instance", detail.row.pk, query))
         yield from _cluster_pages(actor, detail)
     organization = tenancy.organization(actor).name
     for link in organization_links(actor):
@@ -197,5 +222,5 @@ def _is_in_id(word: str, identifier: str) -> bool:
     return len(word) >= 8 and word in identifier.casefold()
 
 
-def _url(page: str, *ids: UUID) -> str:
+def _url(page: str, *ids: UUID | str) -> str:
     return reverse(f"console:{page}", args=ids)

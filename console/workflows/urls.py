@@ -11,6 +11,7 @@ _VIEW = "clusters/<uuid:cluster_id>/view"
 
 urlpatterns = [
     path(f"{_VIEW}/find", finder.find_in_cluster, name="view_find"),
+    path(f"{_VIEW}/matches", finder.find_in_view, name="view_matches"),
     path(f"{_VIEW}/overview", overview.overview, name="view_overview"),
     path(f"{_VIEW}/attention", overview.attention, name="view_attention"),
     path(f"{_VIEW}/alerts", alerts.alert_list, name="view_alerts"),

@@ -77,6 +77,16 @@ def test_the_next_request_is_logged_in_full(client, log):
     assert "Not Found: /no-such-page" in log.getvalue()
 
 
+def test_the_finders_query_reaches_neither_the_sign_in_nor_the_log(client, alice, log, monkeypatch):
+    assert client.get("/find", {"q": SECRET})["Location"] == "/accounts/login/"
+    monkeypatch.setattr("console.views.finder._match", lambda _, query: int(query))
+    client.force_login(alice.user)
+    client.raise_request_exception = False
+    response = client.get("/find", {"q": SECRET})
+    assert ("\nValueError" in log.getvalue(), SECRET in log.getvalue()) == (True, False)
+    assert (response["Cache-Control"], response["Referrer-Policy"]) == ("no-store", "strict-origin")
+
+
 def test_only_the_browser_remembers_the_page_during_a_sign_in(client, alice):
     page = f"{CLUSTER}/view/page/{SECRET}?variable=a%3D{SECRET}"
     redirect = client.get(page)

@@ -51,6 +51,19 @@ def test_ids_are_found_only_in_their_own_organization(browser, alice, charlie, o
     assert found(other, credential.client_id) == found(other, "orders") == []
 
 
+def test_it_says_when_it_leaves_out_the_views_of_older_clusters(browser, alice, orders, monkeypatch):
+    monkeypatch.setattr("console.views.finder._MAX_SEARCHED_VIEWS", 1)
+    session = browser(alice)
+    assert "an older cluster" not in session.get(page("find"), {"q": "parcel"}).text
+    services.create_cluster(actor=alice.actor, request=ClusterRequest("tills", "dev", REGION, "small", "stable"))
+    answer = session.get(page("find"), {"q": "parcel"}).text
+    assert ("an older cluster" in answer, answer.count("/view/matches"), str(orders.row.pk) in answer) == (
+        True,
+        1,
+        False,
+    )
+
+
 def test_the_oldest_cluster_is_found_among_more_than_the_matches_shown(browser, alice, orders, monkeypatch):
     monkeypatch.setattr("console.views.finder._MAX_MATCHES", 1)
     newer = services.create_cluster(

@@ -208,6 +208,23 @@ def test_the_finder_opens_a_process_for_those_who_may_see_it(user, browser, acor
     assert b"Nothing in this organization matches" in user.get(f"{view}/find", query).content
 
 
+def test_the_finder_asks_each_clusters_view_from_the_organizations_pages(
+    user, browser, acorn, charlie, view, view_engine, process
+):
+    def find(session, query):
+        answer = session.get(page("find"), {"q": query}, headers={"HX-Request": "true"}).text
+        parts = [session.get(unescape(url)).text for url in re.findall(r'hx-get="([^"]+)"', answer)]
+        return re.findall(r'href="([^"]+)"', "".join(parts))
+
+    key, name = view_engine.start(process), unique("Parcels & post")
+    monitor = user.post(f"{view}/new-monitor", {"name": name, "type_patterns": "parcel.*"})
+    wait_for(lambda: find(user, key) == [f"{view}/instances/{key}"], seconds=60, what="The instance")
+    assert find(user, process) == [f"{view}/processes/{process}"]
+    assert find(user, name) == [monitor["Location"]]
+    assert find(user, int(key) + 10**9) == find(browser(make_person(acorn, role=Role.BILLING)), process) == []
+    assert browser(charlie).get(f"{view}/matches", {"q": process}).status_code == 404
+
+
 def test_only_an_instances_page_may_call_the_readers_decoder(user, view, view_engine, process):
     instance = f"instances/{view_engine.start(process)}"
 

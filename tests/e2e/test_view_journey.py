@@ -45,10 +45,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         retry_and_migrate(page, checker, shop)
         set_missing_variable(ada, checker, shop, cluster)
         decode_variables(ada, checker, shop, cluster, tmp_path, refresh)
-        page.keyboard.press("Control+k")
-        page.keyboard.type(key)
-        page.keyboard.press("Enter")
-        expect(page.locator("#instance-key")).to_have_text(key)
+        assert_finder_opens_instance(ada, checker, key)
         for path in ("attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"):
             ada.open(f"{cluster}/view/{path}")
             expect(page.locator("tbody tr").first).to_be_visible()
@@ -59,6 +56,25 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         ada.open(f"{cluster}/view/instances/1")
         checker.check()
         assert checker.findings == []
+
+
+def assert_finder_opens_instance(ada, checker, key):
+    """First from a page of its cluster, and then from one of the organization."""
+    page = ada.page
+    page.keyboard.press("Control+k")
+    page.keyboard.type(key)
+    page.keyboard.press("Enter")
+    expect(page.locator("#instance-key")).to_have_text(key)
+    ada.open("/clusters")
+    page.keyboard.press("Control+k")
+    page.keyboard.type("no such thing")
+    expect(page.locator("#matches .nothing")).to_be_visible()
+    page.locator("#finder [name=q]").fill(key)
+    expect(page.locator("#matches a")).to_have_text(f"Instance {key} orders")
+    expect(page.locator("#matches .nothing")).to_be_hidden()
+    checker.check()
+    page.keyboard.press("Enter")
+    expect(page.locator("#instance-key")).to_have_text(key)
 
 
 def assert_overview_fills_without_moving(ada, shop, cluster):

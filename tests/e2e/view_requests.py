@@ -24,6 +24,8 @@ CONSOLE_PAGES = (
     "exports/new?to=traces",
     "find?q={instance_key}",
     "find?q={process_id}",
+    "matches?q={instance_key}",
+    "matches?q={process_id}",
     "decoder?instance={instance_key}",
     "processes",
     "processes/{process_id}?variable=order.customer%3D{variable}",
@@ -94,7 +96,9 @@ class ViewRequests:
             for address in (f"{root}/api/v1{self._address(path)}", f"{root}{self._address(path)}"):
                 for method in ("GET", "POST"):
                     requests.request(method, address, headers={"Referer": address}, timeout=60)
-        return "".join(texts)
+        finder = f"/find?q={self._names['process_id']}"
+        requests.get(root + finder, timeout=60)
+        return "".join([*texts, self._customer.page(finder)])
 
     def repair(self):
         """Run repairs that leave the incident open."""

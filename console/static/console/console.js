@@ -52,6 +52,13 @@
       openFinder();
     }
   });
+  // Enter opens the match that is shown first. The server would not wait for other clusters to find it again.
+  finder?.addEventListener("submit", (event) => {
+    const first = finder.querySelector("#matches a");
+    if (first?.closest("ul").dataset.query !== event.target.elements.q.value.trim()) return;
+    event.preventDefault();
+    first.click();
+  });
   document.addEventListener("keyup", (event) => {
     if (event.key === "Tab") closeMenusOutside(event.target);
   });
