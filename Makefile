@@ -114,6 +114,8 @@ test-kubernetes-changed: setup-development
 	$(BIN)/python -m tests.kubernetes_tier --if-changed -- $(PYTEST_ON_KUBERNETES)
 
 test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods
+	@# The testbed has no way to Maven's repository.
+	cd engine && ../$(BIN)/python -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py \

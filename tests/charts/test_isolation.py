@@ -23,6 +23,9 @@ pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
 PORTS = (26500, 9600)
 # A fake cloud metadata service: link-local and on the node like a real one, but served by this test.
 LINK_LOCAL = "169.254.200.1"
+# Public by its range, which is that of a sink for stray DNS queries. The node has it, so no packet leaves.
+PUBLIC = "192.175.48.200"
+PRIVATE = "192.168.200.1"
 # Tries all given addresses in parallel and prints those that accept a connection.
 PROBE = """
 for target; do
@@ -87,22 +90,31 @@ def tenants(kubernetes: Kubernetes, helm: str, tenant: Installation) -> Iterator
         yield Tenants(tenant, other)
 
 
+@contextmanager
+def listening_on_node(installation: Installation, name: str, address: str, *ports: int) -> Iterator[None]:
+    """Give the engine's node an address with listeners, in a pod that has the node's network."""
+    default = installation.namespace.cluster.inside("default")
+    node = installation.namespace.get("pod", POD)["spec"]["nodeName"]
+    listeners = "".join(f"nc -lk {address} {port} & " for port in ports)
+    container = CONTAINER | {
+        "command": ["bash", "-ec", f"ip address replace {address}/32 dev lo; {listeners}wait"],
+        "securityContext": {"capabilities": {"add": ["NET_ADMIN"]}},
+        "readinessProbe": {"exec": {"command": ["bash", "-c", f"ip address show dev lo | grep {address}"]}},
+        "lifecycle": {"preStop": {"exec": {"command": ["ip", "address", "del", f"{address}/32", "dev", "lo"]}}},
+    }
+    default.kubectl("apply", "-f", "-", objects=pod(name, container, hostNetwork=True, nodeName=node))
+    try:
+        default.kubectl("wait", "--for=condition=Ready", f"pod/{name}", "--timeout=240s")
+        yield
+    finally:
+        default.kubectl("delete", "pod", name, "--wait=true")
+
+
 @pytest.fixture(scope="module")
 def metadata(tenants: Tenants) -> Iterator[str]:
-    """A link-local address with a listener, in a pod that has the node's network."""
-    default = tenants.first.namespace.cluster.inside("default")
-    node = tenants.first.namespace.get("pod", POD)["spec"]["nodeName"]
-    container = CONTAINER | {
-        "command": ["bash", "-c", f"ip address replace {LINK_LOCAL}/32 dev lo && exec nc -lk {LINK_LOCAL} 80"],
-        "securityContext": {"capabilities": {"add": ["NET_ADMIN"]}},
-    }
-    container |= {
-        "lifecycle": {"preStop": {"exec": {"command": ["ip", "address", "del", f"{LINK_LOCAL}/32", "dev", "lo"]}}}
-    }
-    default.kubectl("apply", "-f", "-", objects=pod("metadata", container, hostNetwork=True, nodeName=node))
-    default.kubectl("wait", "--for=condition=Ready", "pod/metadata", "--timeout=240s")
-    yield f"{LINK_LOCAL}:80"
-    default.kubectl("delete", "pod", "metadata", "--wait=true")
+    """A link-local address with a listener."""
+    with listening_on_node(tenants.first, "metadata", LINK_LOCAL, 80):
+        yield f"{LINK_LOCAL}:80"
 
 
 @pytest.fixture
@@ -199,6 +211,19 @@ def test_engine_reaches_only_dns(tenants: Tenants, metadata: str) -> None:
         with without_policies(tenants.other):
             assert reaches(namespace, POD, everything, everything.keys()), "the probe must succeed without policies"
     assert reaches(namespace, POD, everything, allowed.keys())
+
+
+def test_node_0_reaches_kafka_and_collectors_only_at_public_addresses(tenant: Installation) -> None:
+    allowed = {"Kafka": f"{PUBLIC}:9092", "OTLP": f"{PUBLIC}:4318"}
+    everything = allowed | {"mail": f"{PUBLIC}:25", "private Kafka": f"{PRIVATE}:9092"}
+    with (
+        listening_on_node(tenant, "public", PUBLIC, 9092, 4318, 25),
+        listening_on_node(tenant, "private", PRIVATE, 9092),
+    ):
+        assert_enforced(tenant.namespace, POD, everything, allowed.keys())
+        with without_policies(tenant):
+            assert reaches(tenant.namespace, POD, everything, everything.keys())
+        assert reaches(tenant.namespace, POD, everything, allowed.keys())
 
 
 def test_another_pod_in_the_namespace_reaches_only_dns(tenants: Tenants, metadata: str, neighbour: Namespace) -> None:

@@ -7,22 +7,17 @@ import sys
 import pytest
 
 from embedded.http_client import wait_for
-from embedded.processes import stop_session
 from embedded.setup import CHECKOUT
 from tests.e2e.clusters import running_cluster
+from tests.kafka import starting_kafka
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine]
 
 
 @pytest.fixture
 def kafka():
-    """Yield a function that waits for the address, so that Kafka and the cluster start side by side."""
-    command = [sys.executable, "-m", "tests.servers.kafka"]
-    with subprocess.Popen(
-        command, cwd=CHECKOUT / "engine", stdout=subprocess.PIPE, text=True, start_new_session=True
-    ) as server:
-        yield lambda: server.stdout.readline().split()[-1]
-        stop_session(server)
+    with starting_kafka() as await_address:
+        yield await_address
 
 
 def await_comparison(cluster, monitor, ended_count):

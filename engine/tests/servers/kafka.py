@@ -86,11 +86,11 @@ class Kafka:
 
 
 @contextmanager
-def running_kafka(folder, port=0):
-    """Yield a broker whose data is in a folder. `port` is that of its `address`."""
+def running_kafka(folder, host=HOST, port=0):
+    """Yield a broker whose data is in a folder. `host` and `port` are those of its `address`."""
     with ExitStack() as stack:
-        ports = {"PLAIN": port, "RELAYED": 0, "TLS": 0, "SASL": 0, "CONTROLLER": 0}
-        addresses = {name: _reserve(stack, HOST, number) for name, number in ports.items()}
+        addresses = {"PLAIN": _reserve(stack, host, port)}
+        addresses |= {name: _reserve(stack, HOST) for name in ("RELAYED", "TLS", "SASL", "CONTROLLER")}
         relay_address = _reserve(stack, RELAY_HOST)
         certificate, key = issue()
         (folder / "broker.pem").write_bytes(key + certificate)
@@ -113,14 +113,17 @@ def second_broker(folder, kafka):
             yield
 
 
+def provide_kafka():
+    return provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java")
+
+
 @contextmanager
 def _serving(folder, properties, *formatting):
-    program = provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java")
     file, properties = folder / "server.properties", properties | {"log.dirs": folder / "data"}
     file.write_text((FILES / file.name).read_text() + "".join(f"{name}={it}\n" for name, it in properties.items()))
     formatting = "format", "--config", file, "--cluster-id", "Zmxvd3BsYW5lLWthZmthLQ", *formatting
     options = "-Djava.net.preferIPv4Stack=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
-    command = [*java(program, 192), *options, "Broker", file, *formatting]
+    command = [*java(provide_kafka(), 192), *options, "Broker", file, *formatting]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert b"ready\n" in process.stdout, "Kafka did not start. Its errors are above."
         yield
@@ -150,12 +153,13 @@ def _make_properties(folder, addresses, relay_address):
 def main():
     parser = argparse.ArgumentParser(description="Serve a Kafka broker on loopback. Its topics end with it.")
     parser.add_argument("--port", type=int, default=0, help="by default a free one")
-    port = parser.parse_args().port
+    parser.add_argument("--host", default=HOST, help="another address of this machine, for clients in pods")
+    options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with (
         suppress(KeyboardInterrupt),
         tempfile.TemporaryDirectory(prefix="kafka") as folder,
-        running_kafka(Path(folder), port) as kafka,
+        running_kafka(Path(folder), options.host, options.port) as kafka,
     ):
         sys.stdout.write(f"Kafka listens on {kafka.address}\n")
         sys.stdout.flush()

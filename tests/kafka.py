@@ -1,0 +1,21 @@
+"""Runs the Kafka of the engine's tests, whose package has the same name as this one and cannot be imported."""
+
+import subprocess
+import sys
+from contextlib import contextmanager
+
+from embedded.processes import stop_session
+from embedded.setup import CHECKOUT
+
+
+@contextmanager
+def starting_kafka(host="127.0.0.1"):
+    """Yield a function that waits for the address, so that Kafka and a cluster can start side by side."""
+    command = [sys.executable, "-m", "tests.servers.kafka", "--host", host]
+    with subprocess.Popen(
+        command, cwd=CHECKOUT / "engine", stdout=subprocess.PIPE, text=True, start_new_session=True
+    ) as server:
+        try:
+            yield lambda: server.stdout.readline().split()[-1]
+        finally:
+            stop_session(server)
