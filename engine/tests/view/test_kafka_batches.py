@@ -62,11 +62,18 @@ def test_a_batch_is_read_up_to_the_limit_and_passed_over_beyond_it(build, codec)
 
 
 @pytest.mark.parametrize("codec", [0, GZIP, SNAPPY, LZ4, ZSTD])
-def test_a_batch_is_passed_over_if_a_record_has_too_many_headers(codec):
-    _, records = read(pack(codec, [b"a" * 20_000, None], headers=[("", b"")] * 10_000))
-    assert len(records) == 2
-    fetched, records = read(pack(codec, [b"a" * 20_000, None], headers=[("", b"")] * 10_001))
-    assert (records, fetched.unreadable) == ([], ("A record of this batch has more than 10,000 headers.", 2, 2))
+def test_a_batch_ends_at_a_record_with_too_many_headers(codec):
+    builder = DefaultRecordBatchBuilder(2, codec, False, -1, -1, -1, 2**30)
+    for offset, count in enumerate((10_000, 0, 10_001, 0)):
+        builder.append(offset, 1, b"key", None, [("", b"")] * count)
+    fetched, records = read(bytes(builder.build()))
+    assert (len(records), fetched.unreadable) == (2, ("The record has more than 10,000 headers.", 2, 4))
+
+
+def test_a_record_cannot_hide_its_headers_behind_a_wrong_size():
+    batch = pack(0, [b"a"], headers=[("", b"")] * 10_001)
+    fetched, _ = read(repack(batch, 0, b"\x14" + batch[64:], 1))
+    assert "headers" in fetched.unreadable.reason
 
 
 def test_a_compacted_batch_counts_its_records_and_not_its_offsets():

@@ -53,18 +53,24 @@ class Batch:
         return getattr(self._batch, name)
 
     def __iter__(self) -> Iterator[object]:
-        self._check_size()
-        return iter(self._batch)
+        if (content := _unpack(self._codec, self._packed)) is None:
+            raise BatchTooLarge(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
+        return self._read_checked(content) if self._is_current else iter(self._batch)
 
     def __next__(self) -> object:
         # aiokafka reads the marker at a transaction's end in this way.
         return next(iter(self))
 
-    def _check_size(self) -> None:
-        if (records := _unpack(self._codec, self._packed)) is None:
-            raise BatchTooLarge(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
-        if self._is_current and _has_too_many_headers(records):
-            raise BatchTooLarge(f"A record of this batch has more than {_MAX_HEADERS:,} headers.")
+    def _read_checked(self, content: memoryview) -> Iterator[object]:
+        """Each record is checked only when its turn comes, because a million checks in a row would block the view."""
+        records, at = iter(self._batch), 0
+        for _ in range(self.count):
+            size, at = decode_varint_py(content, at)
+            if _count_headers(content, at) > _MAX_HEADERS:
+                raise BatchTooLarge(f"The record has more than {_MAX_HEADERS:,} headers.")
+            # aiokafka raises if the size is wrong.
+            yield next(records)
+            at += size
 
 
 class Batches:
@@ -112,16 +118,6 @@ def _unpack(codec: int, packed: memoryview) -> memoryview | None:
     except cramjam.DecompressionError:
         return None
     return space[:size] if size <= MAX_UNPACKED_BYTES else None
-
-
-def _has_too_many_headers(records: memoryview) -> bool:
-    at = 0
-    while len(records) - at > 2 * _MAX_HEADERS:
-        size, at = decode_varint_py(records, at)
-        if size > 2 * _MAX_HEADERS and _count_headers(records, at) > _MAX_HEADERS:
-            return True
-        at += max(size, 0)
-    return False
 
 
 def _count_headers(records: memoryview, at: int) -> int:
