@@ -9,7 +9,7 @@ from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.exports.destination import ExportFailed
 from flowplane_engine.view.exports.traces import collector
-from flowplane_engine.view.exports.traces.feed import PAGE_SPANS
+from flowplane_engine.view.exports.traces.feed import PAGE_SPANS, SpanFeed
 from flowplane_engine.view.store import retention
 from flowplane_engine.view.store.database import TRACE_TABLES
 from flowplane_engine.view.store.traces import MAX_NOTED_ATTEMPTS
@@ -207,9 +207,18 @@ def test_a_collector_that_takes_nothing_for_five_minutes_is_a_stall_until_it_doe
     wait(300)
     assert scenario.stalls() == []
     assert send(401) == "failing"
+    scenario.restart()
     (stall,) = scenario.ask("stalls")["items"]
     assert (stall["summary"], "401" in stall["explanation"]) == ("The destination rejects every record", True)
     assert (send(200), scenario.stalls()) == ("current", [])
+
+
+def test_an_export_continues_in_a_file_that_notes_no_rejections(scenario, backend):
+    scenario.finish()
+    scenario.describe()
+    scenario.database.execute(f"ALTER TABLE {SpanFeed.journal.positions} DROP rejecting_since")
+    scenario.restart()
+    assert (scenario.export()["state"], backend.list_paths()) == ("current", ONE_INSTANCE)
 
 
 def test_a_partial_success_is_counted_and_not_repeated(scenario, backend):

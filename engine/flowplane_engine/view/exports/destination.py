@@ -20,9 +20,11 @@ class Destination(ABC, Generic[_Record]):
 
     Attributes:
         rejection: tells people why records were left out.
+        shortens_rejected: a rejected record still arrives, in a shorter form.
     """
 
     rejection: str
+    shortens_rejected = False
 
     async def prepare(self) -> bool:
         """Get ready for records, and return whether the destination has lost those from earlier."""

@@ -61,8 +61,6 @@ class Exporter:
         self._position = journal.read_position(export.id)
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
-        self._rejecting_since: int | None = None
-        self._rejects_all = False
 
     def describe(self) -> dict[str, Any]:
         """Return the export's progress as JSON."""
@@ -100,10 +98,12 @@ class Exporter:
 
     def _find_rejection(self) -> Stall | None:
         """An export whose records are all left out never lags, although its destination gets nothing."""
-        if not (self._rejects_all and self._rejecting_since):
+        first, last = self._position.rejecting_since, self._position.error_at or 0
+        # It takes a later rejection, so that one bad record before a quiet night opens no alert.
+        if first is None or last - first < self._max_lag_ms:
             return None
-        since = self._follower.progress.now - (read_wall_ms() - self._rejecting_since)
-        summary, explanation = "The destination rejects every record", self.destination.rejection
+        since = self._follower.progress.now - (read_wall_ms() - first)
+        summary, explanation = "The destination rejects every record", self._position.error or ""
         advice = "Check the destination, or replace the export. The rejected records are not sent again."
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
@@ -157,7 +157,8 @@ class Exporter:
         rejected = 0
         if page.records:
             rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
-            self._note_acceptance(has_taken_any=rejected < len(page.records))
+            has_arrived = rejected < len(page.records) or self.destination.shortens_rejected
+            page.position.rejecting_since = None if has_arrived else page.position.rejecting_since or read_wall_ms()
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
         page.position.failing_since = None
@@ -179,12 +180,6 @@ class Exporter:
             self._cleaning = None
             self._note_error(f"Old records were not deleted. {error}")
 
-    def _note_acceptance(self, *, has_taken_any: bool) -> None:
-        now = read_wall_ms()
-        self._rejecting_since = None if has_taken_any else self._rejecting_since or now
-        # It takes a later rejection, so that one bad record before a quiet night opens no alert.
-        self._rejects_all = now - (self._rejecting_since or now) >= self._max_lag_ms
-
     def _note_failure(self, sentence: str) -> None:
         if self._position.failing_since is None:
             logger.warning("export_failed export=%s", self.export.id)
@@ -200,7 +195,7 @@ class Exporter:
         return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
 
     def _find_state(self, lag_ms: int) -> ExportState:
-        if self._position.failing_since or self._rejects_all:
+        if self._position.failing_since or self._find_rejection():
             return ExportState.FAILING
         if not self._follower.is_complete:
             return ExportState.WAITING

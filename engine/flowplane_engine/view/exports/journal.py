@@ -29,6 +29,9 @@ CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 
     row INT DEFAULT 0, sent_count INT DEFAULT 0, rejected_count INT DEFAULT 0, failing_since INT, error TEXT,
     error_at INT, lost_count INT DEFAULT 0);
 """
+# The table of an existing file lacks this column, and a release without it ignores it.
+_HAS_COLUMN: Final = "SELECT 1 FROM pragma_table_info(?) WHERE name = 'rejecting_since'"
+_ADD_COLUMN: Final = "ALTER TABLE {positions} ADD rejecting_since INT"
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
 
 
@@ -39,6 +42,7 @@ class Position:
     Attributes:
         change: the last entry of the journal that the destination has.
         source, row: the last row that it has of those that the view had before the journal began.
+        rejecting_since: when the destination began to reject every record.
         begun, offset: the parts of the next row, and how many of them it has. A restart forgets both.
     """
 
@@ -50,6 +54,7 @@ class Position:
     failing_since: int | None
     error: str | None
     error_at: int | None
+    rejecting_since: int | None
     begun: Sequence[Any] = ()
     offset: int = 0
 
@@ -91,6 +96,8 @@ class Journal(ABC):
         mark = _MARK.format(build=self._build)
         database.executescript(self.schema + _TABLES.format(entries=self.entries, positions=self.positions))
         with transaction(database):
+            if not database.execute(_HAS_COLUMN, (self.positions,)).fetchone():
+                database.execute(_ADD_COLUMN.format(positions=self.positions))
             database.execute(f"DELETE FROM {self.positions} WHERE id NOT IN ({', '.join('?' * len(ids))})", ids)
             database.executemany(f"INSERT OR IGNORE INTO {self.positions} (id) VALUES (?)", zip(ids))
             if not ids or not database.execute(f"SELECT 1 FROM {self.entries}_mark WHERE mark = {mark}").fetchone():

@@ -4,6 +4,7 @@ import json
 import socket
 
 import pytest
+from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.exports.destination import ExportFailed
 from flowplane_engine.view.exports.events import sender
 from flowplane_engine.view.store import retention
@@ -111,6 +112,16 @@ def test_what_is_too_large_is_split_and_then_shortened(scenario, receiver):
     *_, first, second = (it["data"] for it in hook.send())
     assert (first["name"], first["is_shortened"], "value" in first, second["value"]) == ("a", True, False, 1)
     assert (hook.state["rejected_count"], "too large" in hook.state["error"]) == (1, True)
+
+
+def test_an_export_whose_events_all_arrive_shortened_is_no_stall(scenario, receiver, monkeypatch):
+    hook, began = Hook(scenario, receiver, types=["variable.set"], includes_variables=True), exporter.read_wall_ms()
+    for now in (began, began + 301_000):
+        monkeypatch.setattr(exporter, "read_wall_ms", lambda now=now: now)
+        scenario.start({"a": "x" * 5000})
+        receiver.statuses["/events"] = [413]
+        hook.send()
+    assert (hook.state["rejected_count"], hook.state["state"], scenario.stalls()) == (2, "current", [])
 
 
 def test_what_the_view_deletes_first_is_counted_as_lost(scenario, receiver):

@@ -27,6 +27,7 @@ class Sender(Destination[Transition]):
     """What all destinations of events share."""
 
     rejection = "Some events were too large for the destination. They were sent without their long values."
+    shortens_rejected = True
 
     def __init__(self, source: str) -> None:
         self._source = source
