@@ -10,7 +10,7 @@ from itertools import islice
 from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse
-from django.shortcuts import redirect, render
+from django.shortcuts import render
 from django.urls import reverse
 from django.views.decorators.http import require_GET
 
@@ -20,6 +20,7 @@ from console.labels import title_of
 from console.navigation import account_links, organization_links, organization_url
 from console.views.common import organization_page
 from provisioning import selectors, workflows
+from provisioning.errors import NoView
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants import selectors as tenancy
@@ -65,7 +66,7 @@ class FinderEntry:
 @require_GET
 @organization_page
 def find(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """List what matches the query. Enter in the dialog opens the first match instead."""
+    """List what matches the query."""
     return _respond(request, actor)
 
 
@@ -81,29 +82,30 @@ def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
 @organization_page
 def find_in_view(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """List what one cluster's view has. The browser asks for each by itself, so that a slow one holds up no other."""
-    query = request.GET.get("q", "").strip()
-    matches = _match(_workflows(actor, selectors.cluster(actor, cluster_id), query), query)
-    return render(request, "console/parts/match_items.html", {"matches": matches})
+    context = _search_view(actor, cluster_id, request.GET.get("q", "").strip())
+    return render(request, "console/parts/match_items.html", context)
 
 
 def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
     query = request.GET.get("q", "").strip()
-    matches = _match(_entries(request, actor, query), query)
-    context: dict[str, object] = {"query": query}
+    context: dict[str, object] = {"query": query, "matches": _match(_entries(request, actor, query), query)}
     # Only if nothing else matches, so that the way to a page never waits for an engine.
-    if not matches and Permission.WORKFLOWS_READ in actor.permissions:
+    if not context["matches"] and Permission.WORKFLOWS_READ in actor.permissions:
         if cluster_id:
-            matches = _match(_workflows(actor, selectors.cluster(actor, cluster_id), query), query)
-        if not matches:
-            others = [it for it, _ in selectors.cluster_names(actor) if it != cluster_id]
-            context["searched_ids"] = others[:_MAX_SEARCHED_VIEWS]
-            context["has_unsearched"] = len(others) > _MAX_SEARCHED_VIEWS
-    context["matches"] = matches
-    if "HX-Request" in request.headers:
-        return render(request, "console/parts/matches.html", context)
-    if matches and "open" in request.GET:
-        return redirect(matches[0].url)
-    return render(request, "console/find.html", context)
+            context |= _search_view(actor, cluster_id, query)
+        if not context["matches"]:
+            others = [it for it in selectors.cluster_names(actor) if it[0] != cluster_id]
+            context |= {"others": others[:_MAX_SEARCHED_VIEWS], "has_older": len(others) > _MAX_SEARCHED_VIEWS}
+    template = "console/parts/matches.html" if "HX-Request" in request.headers else "console/find.html"
+    return render(request, template, context)
+
+
+def _search_view(actor: Actor, cluster_id: UUID, query: str) -> dict[str, object]:
+    detail = selectors.cluster(actor, cluster_id)
+    try:
+        return {"matches": _match(_workflows(actor, detail, query), query)}
+    except ControlPlaneError as error:
+        return {"matches": [], "unsearched": detail.row.name, "reason": error.message}
 
 
 def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
@@ -114,16 +116,17 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
 
 
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
-    """Yield a cluster's processes and monitors, or the instance with this key, as far as its view tells the actor."""
+    """Yield a cluster's processes and monitors, or the instance with this key. Raises as `workflows.ask`."""
     cluster_id, name = detail.row.pk, detail.row.name
-    with suppress(ControlPlaneError):
-        if _INSTANCE_KEY.fullmatch(query):
+    if _INSTANCE_KEY.fullmatch(query):
+        with suppress(NotFound):
             workflows.ask(actor, detail, f"instances/{query}")
             yield FinderEntry(f"Instance {query}", name, _url("view_instance", cluster_id, query))
-            return
-        for process in workflows.ask(actor, detail, "processes")["items"]:
-            url = _url("view_process", cluster_id, process["process_id"])
-            yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
+        return
+    for process in workflows.ask(actor, detail, "processes")["items"]:
+        url = _url("view_process", cluster_id, process["process_id"])
+        yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
+    with suppress(NoView):  # its release has no monitors
         for monitor in workflows.ask(actor, detail, "monitors")["items"]:
             url = _url("view_monitor", cluster_id, monitor["id"])
             yield FinderEntry(monitor["name"], f"Monitor of {name}", url, monitor["id"])
@@ -136,8 +139,6 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
         yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
     for detail in current:
-        if _INSTANCE_KEY.fullmatch(query):
-            yield FinderEntry(f"Instance {query}", detail.row.name, _url("view_instance", detail.row.pk, query))
         yield from _cluster_pages(actor, detail)
     organization = tenancy.organization(actor).name
     for link in organization_links(actor):

@@ -19,7 +19,7 @@ from tests.provisioning.rows import make_backup
 def found(session, query, **parameters):
     response = session.get(page("find"), {"q": query, **parameters}, headers={"HX-Request": "true"})
     assert response.status_code == 200
-    return [unescape(url) for url in re.findall(r'href="([^"]+)"', response.content.decode())]
+    return [unescape(url) for url in re.findall(r'<li><a href="([^"]+)"', response.content.decode())]
 
 
 def test_names_and_pages_are_found_by_parts_of_their_words(browser, alice, orders):
@@ -84,13 +84,13 @@ def test_a_role_finds_nothing_that_it_cannot_open(browser, acorn, alice, orders)
         assert found(session, query) == []
 
 
-def test_enter_opens_the_first_match(browser, alice, orders):
-    response = browser(alice).get(page("find"), {"q": "orders", "open": "first"})
-    assert response.headers["Location"] == page("cluster", orders.row.pk)
+def test_without_javascript_each_cluster_is_searched_by_a_link(browser, alice, orders):
+    text = browser(alice).get(page("find"), {"q": "a parcel"}).text
+    assert f'href="{page("view_find", orders.row.pk)}?q=a%20parcel">Search the processes of orders' in text
 
 
 @pytest.mark.parametrize("query", ["<b>tea</b>", "x" * 5000])
 def test_without_a_match_the_page_says_what_to_type(browser, alice, query):
-    text = browser(alice).get(page("find"), {"q": query, "open": "first"}).content.decode()
+    text = browser(alice).get(page("find"), {"q": query}).content.decode()
     assert "Try a part of a name, or a whole ID." in text
     assert "<b>" not in text

@@ -191,21 +191,22 @@ def test_pages_explain_an_engine_that_is_down_or_suspended(user, alice, view, or
     assert "suspended" in text_of(user, f"{view}/overview")
 
 
-def test_the_finder_opens_an_instance_below_the_private_prefix(user, view, orders):
-    key = "2251799813685398"
+def test_the_finder_has_an_instance_of_the_open_cluster_only_if_it_exists(user, view, orders, view_engine, process):
+    key = int(view_engine.start(process))
     assert f'action="{view}/find"' in text_of(user, page("cluster", orders.row.pk))
-    response = user.get(f"{view}/find", {"q": key, "cluster": orders.row.pk, "open": "first"})
-    assert response["Location"] == f"{view}/instances/{key}"
+    wait_for_text(user, f"{view}/find?cluster={orders.row.pk}&q={key}", f'href="{view}/instances/{key}"')
+    assert keys_in(text_of(user, f"{view}/find?cluster={orders.row.pk}&q={key + 10**9}")) == []
 
 
-def test_the_finder_opens_a_process_for_those_who_may_see_it(user, browser, acorn, view, process):
-    query = {"q": process.upper(), "open": "first"}
+def test_the_finder_has_a_process_for_those_who_may_see_it(user, browser, acorn, view, process):
+    query, link = {"q": process.upper()}, f'href="{view}/processes/{process}"'
     response = user.get(f"{view}/find", query)
-    assert (response["Location"], response["Cache-Control"]) == (f"{view}/processes/{process}", "no-store")
-    billing = browser(make_person(acorn, role=Role.BILLING)).get(f"{view}/find", query)
-    assert b"Nothing in this organization matches" in billing.content
+    assert (link in response.text, response["Cache-Control"]) == (True, "no-store")
+    billing = browser(make_person(acorn, role=Role.BILLING))
+    assert [link in billing.get(f"{view}/{path}", query).text for path in ("find", "matches")] == [False, False]
     Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
-    assert b"Nothing in this organization matches" in user.get(f"{view}/find", query).content
+    for path in ("find", "matches"):
+        assert "The processes of orders were not searched. Flowplane cannot" in user.get(f"{view}/{path}", query).text
 
 
 def test_the_finder_asks_each_clusters_view_from_the_organizations_pages(

@@ -73,8 +73,14 @@ def assert_finder_opens_instance(ada, checker, key):
     expect(page.locator("#matches a")).to_have_text(f"Instance {key} orders")
     expect(page.locator("#matches .nothing")).to_be_hidden()
     checker.check()
+    page.route("**/view/matches*", lambda route: route.fulfill(status=503), times=1)
+    errors = len(ada.errors)
+    page.locator("#finder [name=q]").fill("fulfil")
+    expect(page.get_by_role("link", name="Search the processes of orders")).to_be_visible()
+    page.locator("#finder [name=q]").fill(key)
     page.keyboard.press("Enter")
     expect(page.locator("#instance-key")).to_have_text(key)
+    del ada.errors[errors:]  # the browser reports the 503
 
 
 def assert_overview_fills_without_moving(ada, shop, cluster):

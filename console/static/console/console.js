@@ -52,13 +52,29 @@
       openFinder();
     }
   });
-  // Enter opens the match that is shown first. The server would not wait for other clusters to find it again.
-  finder?.addEventListener("submit", (event) => {
-    const first = finder.querySelector("#matches a");
-    if (first?.closest("ul").dataset.query !== event.target.elements.q.value.trim()) return;
-    event.preventDefault();
+
+  // Enter opens the first match of what was typed, as soon as no cluster before it has still to answer.
+  let entered = null;
+  const openFirstMatch = () => {
+    const first = finder.querySelector("#matches :is(.pending, a)");
+    if (!first?.href || first.closest("ul").dataset.query !== entered) return;
+    entered = null;
     first.click();
+  };
+  if (finder) {
+    new MutationObserver(openFirstMatch).observe(finder, { childList: true, subtree: true });
+    for (const name of ["input", "close"]) finder.addEventListener(name, () => { entered = null; });
+    finder.addEventListener("submit", (event) => {
+      event.preventDefault();
+      entered = event.target.elements.q.value.trim();
+      openFirstMatch();
+      if (entered !== null) htmx.trigger(event.target, "finder-open");
+    });
+  }
+  document.addEventListener("htmx:afterRequest", ({ target, detail }) => {
+    if (!detail.successful && target.matches(".matches .pending")) target.classList.remove("pending");
   });
+
   document.addEventListener("keyup", (event) => {
     if (event.key === "Tab") closeMenusOutside(event.target);
   });
@@ -69,7 +85,7 @@
       event.preventDefault();
       openFinder();
     } else if (finder?.open) {
-      moveFocus(event, [...finder.querySelectorAll("[name=q], a")]);
+      moveFocus(event, [...finder.querySelectorAll("[name=q], li:not(.pending) > a")]);
     } else if (menu && event.key === "Escape") {
       menu.open = false;
       menu.querySelector("summary").focus();
