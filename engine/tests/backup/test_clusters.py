@@ -69,6 +69,7 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         created = [cluster.create() for _ in range(6)]
         archiving = cluster.leaders()[1]
         cluster.kill_machine(archiving)
+        killed_ms = note_time().timestamp() * 1000
         created += [cluster.create() for _ in range(6)]
         after_kill = note_time()
         later = [cluster.create() for _ in range(6)]
@@ -78,7 +79,8 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         before_stop = note_time()
         cluster.stop_all()
         assert find_point(prefix, before_stop), cluster.errors()
-        assert len({point["archive"]["chain"] for point in prefix.points()}) == 1
+        # No chain has begun since. There may be two from the start, if the leader moved while the first was written.
+        assert max(point["archive"]["since"] for point in prefix.points()) < killed_ms
 
         with NodeProcess(tmp_path / "copy", "--partitions", "3", *prefix.restoring_time(before_stop)) as copy:
             assert copy.waiting_instances() >= {*created, *later}
