@@ -40,6 +40,8 @@ QUEUE = re.compile(
     r"\tif c\.config\.FailOpen \{\n\t\tqueue\.Flag = expr\.QueueFlagBypass\n\t\}"
 )
 EXPECTED_QUEUES = 2
+# Not every module proxy has the first major version of this library. The second has the same functions.
+QUEUE_LIBRARY = "github.com/florianl/go-nfqueue"
 CNI_FOLDER = Path("/usr/lib/cni")
 TOOLS = (
     Tool("nft", ("nftables",), "shows what a testbed leaves behind"),
@@ -169,7 +171,7 @@ def _patch_policies(source: Path) -> None:
     downloaded = json.loads(run_go(source.parent, "mod", "download", "-json", f"{POLICIES}@{version}"))
     shutil.copytree(downloaded["Dir"], target)
     _make_writable(target)
-    package = target / "pkg" / "dataplane"
+    package = target / "pkg" / "networkpolicy"
     controller = package / "controller.go"
     text, count = QUEUE.subn(
         "queue := queueTarget(uint16(c.config.QueueID), c.config.FailOpen)", controller.read_text()
@@ -178,6 +180,9 @@ def _patch_policies(source: Path) -> None:
         raise SetupError(f"{POLICIES} {version} creates the queue {count} times; expected {EXPECTED_QUEUES}.")
     controller.write_text(text)
     shutil.copy(source / "queue.go.txt", package / "queue.go")
+    for file in package.glob("*.go"):
+        file.write_text(file.read_text().replace(f'"{QUEUE_LIBRARY}"', f'"{QUEUE_LIBRARY}/v2"'))
+    run_go(target, "mod", "edit", f"-droprequire={QUEUE_LIBRARY}")
 
 
 def _make_writable(folder: Path) -> None:

@@ -22,20 +22,6 @@ if TYPE_CHECKING:
     from testbed.plane import Plane
 
 NODE_POD_NETWORK = "10.244.0.0/24"
-# kube-network-policies labels each connection that it allows, so that replies are not evaluated as new connections.
-# Kernels without CONFIG_NETFILTER_NETLINK_GLUE_CT silently drop that label, so a pod isolated in both directions could
-# not reply. This rule labels replies just before they are evaluated (srcnat - 5 = 95). That is safe, because only an
-# allowed connection has replies. nft's label 28 is that program's label 100: their byte orders are opposite.
-REPLY_RULES = """
-table inet flowplane-answers
-delete table inet flowplane-answers
-table inet flowplane-answers {
-  chain postrouting {
-    type filter hook postrouting priority 94;
-    ct direction reply ct state established ct label set 28
-  }
-}
-"""
 RESOLVER_OPTIONS = "options timeout:2 attempts:3"
 # These plugins are not used, and each logs long warnings about missing support.
 DISABLED_PLUGINS = (
@@ -216,19 +202,7 @@ def _start_kube_proxy(plane: Plane) -> None:
 
 
 def _start_network_policies(plane: Plane) -> None:
-    plane.start(
-        "network-policies",
-        *format_flags(
-            kubeconfig=str(plane.kubeconfig),
-            hostname_override=NODE,
-            netfilter_bug_1766_fix="false",
-            metrics_bind_address=f"127.0.0.1:{plane.port(8)}",
-            fail_open="true",
-        ),
-    )
-    rules = plane.folder / "answers.nft"
-    rules.write_text(REPLY_RULES)
-    run(["nft", "-f", str(rules)], purpose="Allowing reply packets", cwd=plane.folder)
+    plane.start("network-policies", *format_flags(kubeconfig=str(plane.kubeconfig), node=NODE))
 
 
 def _start_dns_and_edge(plane: Plane) -> None:

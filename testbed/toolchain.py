@@ -45,7 +45,7 @@ def run_go(folder: Path, *arguments: str, **variables: str) -> str:
         SetupError: Go is missing or failed.
     """
     # Build static binaries, which run in any image, and ignore the checkout's version control state.
-    flags = f"{os.environ.get('GOFLAGS', '')} -buildvcs=false".strip()
+    flags = f"{os.environ.get('GOFLAGS', '')} -buildvcs=false -gcflags=all=-dwarf=false".strip()
     # Compiler processes are short-lived, and less frequent garbage collection saves a quarter of their time.
     env = {"GOGC": "400", **os.environ, "CGO_ENABLED": "0", "GOFLAGS": flags, "GOWORK": "off", **variables}
     purpose = f"`go {' '.join(arguments[:2])}`"
