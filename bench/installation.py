@@ -66,7 +66,7 @@ class _Rounds:
         self._folder = bench.home.root
         self._public_key = keyring.ensure_backup_identity(bench.home)
         self._private_key = keyring.backup_identity_file(bench.home)
-        self._tools = bench.binaries.postgres / "bin"
+        self._tools = bench.binaries.postgres
         self._variables = {"PGHOST": str(bench.home.postgres), "PGUSER": "flowplane_owner", "PATH": os.environ["PATH"]}
 
     def run(self) -> None:

@@ -5,3 +5,8 @@ run on a bare Python, before the virtual environment exists.
 
 A "home" is the state directory of one such installation (FLOWPLANE_HOME).
 """
+
+from common.linux import require_linux
+
+# The modules of this package cannot even be imported on Windows.
+require_linux()

@@ -102,7 +102,7 @@ def _install_engine(version: str | None = None) -> Path:
 def _run(role: str, command: list[str]) -> int:
     home = locate()
     require_marker(home)
-    return _exec(command, environment(home, binaries.provide_binaries(home.cache), role))
+    return _exec(command, environment(home, binaries.provide_for_home(home), role))
 
 
 def strip_separator(command: list[str]) -> list[str]:

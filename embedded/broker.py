@@ -39,7 +39,7 @@ def configure(home: Home) -> None:
 
 def server_command(home: Home, binaries: Binaries) -> list[str]:
     """Return the command that runs the server in the foreground. SIGTERM stops it."""
-    return [str(binaries.redis / "redis-server"), str(home.redis / "redis.conf")]
+    return [str(binaries.redis), str(home.redis / "redis.conf")]
 
 
 def stop_strays(home: Home) -> None:

@@ -15,6 +15,7 @@ from embedded.environment import ROLES, base_environment
 from embedded.errors import SetupError
 from embedded.files import write_atomically
 from embedded.processes import OsProcess, processes_inside, run, runs_inside, stop
+from embedded.programs import POSTGRES, read_version
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def initialise(home: Home, binaries: Binaries) -> None:
     unfinished = home.postgres / "data.unfinished"
     shutil.rmtree(unfinished, ignore_errors=True)
     argv: list[str | Path] = [
-        binaries.postgres / "bin" / "initdb",
+        binaries.postgres / "initdb",
         "--pgdata",
         unfinished,
         "--username",
@@ -79,13 +80,10 @@ def initialise(home: Home, binaries: Binaries) -> None:
 
 
 def _require_same_major_version(home: Home, binaries: Binaries) -> None:
-    data_major = (home.database_folder / "PG_VERSION").read_text(encoding="ascii").strip()
-    output = run([binaries.postgres / "bin" / "postgres", "--version"], purpose="Reading the PostgreSQL version")
-    server_major = output.split()[-1].partition(".")[0]
-    if data_major != server_major:
+    if read_version(binaries.postgres / "postgres", POSTGRES)[:1] != (home.postgres_major,):
         raise SetupError(
-            f"The data in {home.database_folder} is from PostgreSQL {data_major}, but this release includes "
-            f"{server_major}. Dump it with the release that created it, or start over with `{hints.PURGE}`."
+            f"The data in {home.database_folder} is from PostgreSQL {home.postgres_major or 'of an unknown version'}, "
+            f"which this machine lacks. Install that version, or start over with `{hints.PURGE}`."
         )
 
 
@@ -112,7 +110,7 @@ def _write_for_server(home: Home, path: Path, content: str) -> None:
 
 def server_command(home: Home, binaries: Binaries) -> list[str]:
     """Return the command that runs the server in the foreground. SIGINT stops it quickly and cleanly."""
-    return [str(binaries.postgres / "bin" / "postgres"), "-D", str(home.database_folder)]
+    return [str(binaries.postgres / "postgres"), "-D", str(home.database_folder)]
 
 
 def stop_strays(home: Home) -> None:
@@ -154,6 +152,6 @@ def superuser_address(home: Home) -> str:
 
 def provide_roles(home: Home, binaries: Binaries) -> None:
     """Run the same file that a database administrator runs in production. Harmless when repeated."""
-    argv: list[str | Path] = [binaries.postgres / "bin" / "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--dbname"]
+    argv: list[str | Path] = [binaries.postgres / "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--dbname"]
     argv += [superuser_address(home), "--file", CHECKOUT / "config" / "sql" / "roles.sql"]
     run(argv, purpose="Creating the database roles", env=base_environment())

@@ -27,10 +27,11 @@ from embedded.files import (
 )
 from embedded.processes import run
 from embedded.setup import CHECKOUT
+from embedded.wheels import install_wheels
 
 SOURCE = CHECKOUT / "engine"
 # With the extra: all releases share its files, and a release cannot be changed once someone wants a comparison.
-LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "conformance.txt")]
+LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "log-server.txt", "conformance.txt")]
 PYTHON = Path(sys.executable).resolve()
 # These files make up half of a Python installation, and a node needs none of them.
 EXCLUDED = (
@@ -126,7 +127,7 @@ def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
 
 def _install_runtime(folder: Path) -> None:
     """Fill a folder with the locked packages, and the program that runs the engine on them."""
-    print("Installing the engine's dependencies (half a minute the first time)", file=sys.stderr, flush=True)
+    print("Installing the engine's dependencies\n", end="", file=sys.stderr, flush=True)
     _install(folder / "packages", "--require-hashes", *(f"--requirement={lock}" for lock in LOCKS))
     python = shlex.quote(str(PYTHON))
     # Root runs nodes as another user, who cannot reach a Python below root's home.
@@ -144,10 +145,9 @@ def _copy_python(target: Path) -> None:
     for library in (base / "lib").glob("*.so*"):
         shutil.copy(library, target / "lib", follow_symlinks=False)
     # A node cannot write here, so it would compile these at each start.
-    run([sys.executable, "-m", "compileall", "-q", target], purpose="Compiling Python's library", cwd=target)
+    run([sys.executable, "-m", "compileall", "-qj0", target], purpose="Compiling Python's library", cwd=target)
 
 
 def _install(target: Path, *arguments: str | Path) -> None:
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--disable-pip-version-check"]
     purpose = "Installing the engine with its locked packages"
-    run([*pip, "--target", target, *arguments], purpose=purpose, cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})
+    install_wheels(Path(sys.executable), *arguments, purpose=purpose, target=target)

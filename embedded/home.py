@@ -50,6 +50,14 @@ class Home:
         return self.postgres / "data"
 
     @property
+    def postgres_major(self) -> int | None:
+        """The major version of PostgreSQL that created the data, or None if that is unknown."""
+        try:
+            return int((self.database_folder / "PG_VERSION").read_bytes())
+        except (OSError, ValueError):
+            return None
+
+    @property
     def redis(self) -> Path:
         return self.root / "redis"
 

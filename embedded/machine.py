@@ -85,7 +85,7 @@ class Machine:
 def prepare_machine(home: Home, ports: ServerPorts) -> Machine:
     """Create everything that needs no running server: folders, binaries, secrets and certificates."""
     prepare(home)
-    machine = Machine(home, binaries.provide_binaries(home.cache), ports)
+    machine = Machine(home, binaries.provide_for_home(home), ports)
     keyring.ensure_secrets(home)
     certificates.ensure_certificates(home)
     return machine

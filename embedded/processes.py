@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from common.linux import open_pidfd, signal_pidfd
 from embedded.errors import ProgramFailed, SetupError
 
 if TYPE_CHECKING:
@@ -260,14 +261,14 @@ def stop(
         pinned: list[int] = []
         for process in targets:
             with contextlib.suppress(ProcessLookupError):
-                handle = os.pidfd_open(process.pid)
+                handle = open_pidfd(process.pid)
                 stack.callback(os.close, handle)
                 if is_target(process):
-                    signal.pidfd_send_signal(handle, first)
+                    signal_pidfd(handle, first)
                     pinned.append(handle)
         for handle in _alive_after(pinned, grace_seconds):
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                signal_pidfd(handle, signal.SIGKILL)
         _alive_after(pinned, grace_seconds)
 
 

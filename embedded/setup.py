@@ -10,16 +10,19 @@ import argparse
 import compileall
 import ctypes.util
 import os
+import re
 import shutil
 import subprocess
 import sys
 from dataclasses import dataclass
+from glob import glob
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
 from embedded.files import digest, file_lock, write_atomically
 from embedded.processes import INTERRUPTED, install_interrupt_handlers, run
+from embedded.wheels import install_wheels, install_with_pip
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,8 +30,9 @@ if TYPE_CHECKING:
 # In an installed wheel this is the folder `flowplane`, which has the same layout and may be read-only.
 CHECKOUT = Path(__file__).resolve().parent.parent
 VENV = CHECKOUT / ".venv"
-# The versions that the tests run on; newest first, because that is what a fresh virtual environment gets.
-SUPPORTED = ((3, 12), (3, 11))
+OLDEST_PYTHON = (3, 11)
+# It leaves root's groups to a child of another user (CVE-2023-6507).
+UNSAFE_PYTHON = (3, 12, 0)
 
 
 @dataclass(frozen=True)
@@ -52,7 +56,6 @@ class SharedLibrary(Tool):
         return ctypes.util.find_library(self.program) is not None
 
 
-NPM = Tool("npm", ("nodejs", "npm"), "fetches the console's front-end files")
 CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the console in the tests")
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
 FAULT_TOOLS = (
@@ -69,14 +72,35 @@ JAVA_TOOLS = (
     Tool("mvn", ("maven",), "fetches servers and the validator of invoices for the tests"),
     Tool("javac", ("default-jdk-headless",), "runs them"),
 )
-DEVELOPMENT = (NPM, CHROMIUM, FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES, *JAVA_TOOLS)
-TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
+
+
+@dataclass(frozen=True)
+class Needs:
+    """A lock file in requirements/, the tools of `embedded.programs`, and those that only a distribution has."""
+
+    lock: str = "development"
+    linked: tuple[str, ...] = ("node", "rclone")
+    tools: tuple[Tool, ...] = ()
+
+
+WITH_GO = (*Needs.linked, "go")
+PURPOSES = {
+    "embedded": Needs("embedded", ("node",)),
+    "development": Needs(),
+    "check": Needs(linked=(*Needs.linked, "actionlint")),
+    "product": Needs(tools=PDF_LIBRARIES),
+    "faults": Needs(tools=(FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES)),
+    "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),
+    "servers": Needs(linked=WITH_GO, tools=(*JAVA_TOOLS, *PDF_LIBRARIES)),
+    "kubernetes": Needs(linked=WITH_GO),
+    "bench": Needs("bench", WITH_GO),
+}
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Set up for running (`embedded`), for tests and checks too (`development`), or for every benchmark (`bench`)."""
+    """Set up for the demo (`embedded`), for `make test` (`development`), for checks, a test suite or benchmarks."""
     parser = argparse.ArgumentParser(prog="embedded.setup", description=main.__doc__)
-    parser.add_argument("purpose", choices=sorted(TOOLS), nargs="?", default="embedded")
+    parser.add_argument("purpose", choices=sorted(PURPOSES), nargs="?", default="embedded")
     purpose = parser.parse_args(argv).purpose
     install_interrupt_handlers()
     try:
@@ -95,43 +119,42 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def set_up(purpose: str) -> None:
     """Install everything that `purpose` needs. Only one setup runs at a time per checkout."""
-    if sys.platform != "linux":
-        raise SetupError(f"Flowplane runs on Linux; this is {sys.platform}.")
+    needs = PURPOSES[purpose]
     with file_lock(CHECKOUT / "requirements"):
         python = find_python()
-        provide_tools(TOOLS[purpose], python)
-        # The demo lacks only its PDFs without these, so nobody else is asked to install them.
-        if can_install_packages():
-            provide_tools(PDF_LIBRARIES, python)
+        provide_tools(needs.tools, python)
         provide_virtual_environment(python)
-        install_requirements(purpose)
+        install_requirements(needs.lock)
+        link_tools(needs.linked)
         install_front_end()
         compile_sources()
+        # The demo lacks only its PDFs without these, so nobody else is asked to install them.
+        if purpose == "embedded" and can_install_packages():
+            provide_tools(PDF_LIBRARIES, python)
 
 
 def find_python() -> Path:
-    """Return an interpreter of a supported version: this one, or another on the PATH.
+    """Return an interpreter of a supported version: this one, or the newest on the PATH.
 
     Raises:
         SetupError: there is none.
     """
-    named = [shutil.which(f"python{major}.{minor}") for major, minor in SUPPORTED]
-    for candidate in (sys.executable, *named, "/usr/bin/python3"):
-        if candidate and version_of(Path(candidate)) in SUPPORTED:
+    named = (path for folder in os.get_exec_path() for path in glob(f"{folder}/python3.[1-9][0-9]"))  # noqa: PTH207
+    for candidate in (sys.executable, *sorted(named, key=os.path.basename, reverse=True), "/usr/bin/python3"):
+        if is_supported(Path(candidate)):
             return Path(candidate)
-    versions = " or ".join(f"{major}.{minor}" for major, minor in sorted(SUPPORTED))
-    raise SetupError(f"Python {versions} is needed, and none was found on the PATH: install python3 and python3-venv.")
+    raise SetupError("Flowplane needs Python 3.11 or later, except 3.12.0: install python3 and python3-venv.")
 
 
-def version_of(python: Path) -> tuple[int, int] | None:
-    """Return an interpreter's version, or None if it does not run (a version manager's stub, a broken link)."""
-    script = "import sys; print(*sys.version_info[:2])"
+def is_supported(python: Path) -> bool:
+    """Return whether an interpreter is new enough, and runs: it may be a version manager's stub or a broken link."""
+    script = "import sys; print(*sys.version_info[:3])"
     try:
         result = subprocess.run([python, "-c", script], capture_output=True, text=True, check=True, timeout=30)
     except (OSError, subprocess.SubprocessError):
-        return None
-    major, minor = result.stdout.split()
-    return int(major), int(minor)
+        return False
+    version = tuple(map(int, result.stdout.split()))
+    return version >= OLDEST_PYTHON and version != UNSAFE_PYTHON
 
 
 def provide_tools(tools: Sequence[Tool], python: Path) -> None:
@@ -177,46 +200,52 @@ def install_packages(packages: Sequence[str]) -> None:
 def provide_virtual_environment(python: Path) -> None:
     """Create .venv, or recreate it if it is incomplete or uses an unsupported Python."""
     interpreter = VENV / "bin" / "python"
-    if (VENV / "bin" / "pip").exists() and version_of(interpreter) in SUPPORTED:
+    if (VENV / "bin" / "pip").exists() and is_supported(interpreter):
         return
     print(f"Creating {VENV}", file=sys.stderr)
     run([python, "-m", "venv", "--clear", VENV], purpose="Creating the virtual environment", cwd=CHECKOUT)
 
 
-def install_requirements(purpose: str) -> None:
+def install_requirements(name: str) -> None:
     """Install exactly the locked wheels, each checked against its hash."""
-    lock = CHECKOUT / "requirements" / f"{purpose}.txt"
-    stamp = VENV / f".installed-{purpose}"
+    lock = CHECKOUT / "requirements" / f"{name}.txt"
+    stamp = VENV / f".installed-{name}"
     if is_current(stamp, lock):
         return
-    print(f"Installing {lock.relative_to(CHECKOUT)} (a few minutes the first time)", file=sys.stderr)
-    argv: list[str | Path] = [
-        VENV / "bin" / "python",
-        "-m",
-        "pip",
-        "install",
-        "--quiet",
-        # The lock file lists every package. pip's resolver would reject it as soon as a newer release matches an extra.
-        "--no-deps",
-        "--require-hashes",
-        "--requirement",
-        lock,
-    ]
-    # A user's pip configuration may force --user, which fails inside a virtual environment.
-    run(argv, purpose="Installing the locked wheels", cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})
+    print(f"Installing {lock.relative_to(CHECKOUT)}", file=sys.stderr)
+    python = VENV / "bin" / "python"
+    if not (VENV / "bin" / "uv").exists():
+        (entry,) = re.findall(r"^uv==.*(?:\n .*)*", lock.read_text(encoding="utf-8"), re.MULTILINE)
+        write_atomically(VENV / "uv.txt", entry)
+        install_with_pip(python, "--require-hashes", "--requirement", VENV / "uv.txt", purpose="Installing uv")
+    install_wheels(python, "--require-hashes", "--requirement", lock, purpose="Installing the locked wheels")
     write_atomically(stamp, digest(lock.read_bytes()))
 
 
+def link_tools(names: Sequence[str]) -> None:
+    """Link the system's programs of these names into the virtual environment, or else conda-forge's."""
+    links = (VENV / "bin" / name for name in names)
+    if missing := [link.name for link in links if not (link.is_symlink() and link.exists())]:
+        purpose = f"Providing {', '.join(missing)}"
+        run([VENV / "bin" / "python", "-m", "embedded.programs", *missing], purpose=purpose, cwd=CHECKOUT)
+
+
+def install_npm_packages(folder: Path) -> None:
+    """Install exactly what the folder's package-lock.json names. No install script runs."""
+    argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
+    path = os.pathsep.join([str(VENV / "bin"), *os.get_exec_path()])
+    run(argv, purpose="Installing packages from npm", cwd=folder, env={**os.environ, "PATH": path})
+
+
 def install_front_end() -> None:
-    """Install exactly the locked front-end files; their install scripts are not run."""
+    """Install exactly the locked front-end files."""
     lock = CHECKOUT / "package-lock.json"
     modules = CHECKOUT / "node_modules"
     stamp = modules / ".installed"
     if is_current(stamp, lock):
         return
     print("Installing the console's front-end files", file=sys.stderr)
-    argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
-    run(argv, purpose="Installing the front-end files", cwd=CHECKOUT)
+    install_npm_packages(CHECKOUT)
     write_atomically(stamp, digest(lock.read_bytes()))
 
 

@@ -42,7 +42,7 @@ def configure(home: Home) -> None:
 
 def server_command(home: Home, binaries: Binaries, port: int) -> list[str]:
     """Return the command that runs the server in the foreground. SIGTERM stops it."""
-    arguments = (_key_file(home), binaries.rclone / "rclone", f"127.0.0.1:{port}", _data(home))
+    arguments = (_key_file(home), binaries.rclone, f"127.0.0.1:{port}", _data(home))
     # `stop_strays` finds the server by its working directory.
     return ["/bin/sh", "-c", f'cd "$5" && {CLEAN_UP}; {SERVE}', "store", *map(str, arguments), str(home.store)]
 

@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from embedded import binaries, broker, certificates, database, keyring, store
 from embedded.accounts import service_account
 from embedded.environment import TEST_KUBECONFIG, TEST_KUBECONFIG_INSIDE, ServerPorts, base_environment, environment
 from embedded.errors import SetupError
+from embedded.files import UNFINISHED, digest, drop_unfinished, file_lock
 from embedded.home import Home, locate, prepare
 from embedded.processes import (
     forward_interrupts,
@@ -27,6 +29,7 @@ from embedded.processes import (
     stop_session,
     user_arguments,
 )
+from embedded.programs import postgres_of
 from embedded.scratch import delete_abandoned_folders, engine_ports, free_port, temporary_folder
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import SKIP_CHECKS
@@ -36,6 +39,11 @@ if TYPE_CHECKING:
 
 # The name of the database copy and the region folder copy that `reset` restores.
 PRISTINE = "pristine"
+# Tests use the same version on every machine.
+POSTGRES = postgres_of(16)
+# What migrations can import or read.
+MIGRATION_INPUTS = ("billing", "common", "config", "console", "embedded", "provisioning", "requirements", "tenants")
+KEPT_DATABASES = 3
 
 
 class Testbench:
@@ -58,7 +66,7 @@ class Testbench:
         `durable` makes PostgreSQL wait for the disk, as in production, for benchmarks.
         """
         prepare(self.home)
-        self.binaries = binaries.provide_binaries(self.home.cache)
+        self.binaries = binaries.provide_binaries(self.home.cache, POSTGRES)
         keyring.ensure_secrets(self.home)
         certificates.ensure_certificates(self.home)
         database.initialise(self.home, self.binaries)
@@ -71,14 +79,26 @@ class Testbench:
 
     def migrate(self) -> None:
         """Migrate the database as its owner, and fill the catalogue, as an installation would."""
+        self.apply_migrations()
+        self._fill_catalogue()
+
+    def apply_migrations(self) -> None:
+        """Create the tables, and nothing that depends on this bench's secrets or folders."""
         self._manage("owner", "migrate", "--no-input", "--verbosity", "0")
+
+    def start_migrated(self) -> None:
+        """Do what `start` and `migrate` do, in a fraction of their time."""
+        copy_migrated_database(self.home)
+        self.start()
+        self._fill_catalogue()
+
+    def _fill_catalogue(self) -> None:
         # A published price book cannot be removed, so each test brings the prices that it needs.
         self._manage("system", "bootstrap", "--without-prices")
 
     def start_for_tests(self) -> dict[str, str]:
         """Start and migrate, keep copies for `reset`, and return the environment of a process that runs tests."""
-        self.start()
-        self.migrate()
+        self.start_migrated()
         with psycopg.connect(database.superuser_address(self.home), autocommit=True) as connection:
             connection.execute(f"CREATE DATABASE {PRISTINE} TEMPLATE flowplane")
         shutil.copytree(self.home.region, self.home.root / PRISTINE)
@@ -144,6 +164,40 @@ class Testbench:
                 **user_arguments(self.home.account),
             )
         self._children.append(child)
+
+
+def copy_migrated_database(home: Home) -> None:
+    """Give a new state directory a database with all tables. Migrations run once for each state of the sources."""
+    prepare(home)
+    files = (path for name in MIGRATION_INPUTS for path in sorted((CHECKOUT / name).rglob("*.*")))
+    sources = [path for path in files if path.suffix in (".py", ".sql", ".txt", ".lock")]
+    parts = (part for path in sources for part in (bytes(path.relative_to(CHECKOUT)), path.read_bytes()))
+    folder = home.cache / "test-databases"
+    migrated = folder / digest(sys.version.encode(), *parts)
+    folder.mkdir(exist_ok=True)
+    with file_lock(folder):
+        if not migrated.exists():
+            drop_unfinished(folder)
+            _save_migrated_database(home.cache, migrated)
+            for old in sorted(folder.iterdir(), key=lambda path: path.stat().st_ctime)[:-KEPT_DATABASES]:
+                shutil.rmtree(old.rename(old.with_name(UNFINISHED)))
+        _copy_with_owner(migrated, home.database_folder)
+
+
+def _save_migrated_database(cache: Path, target: Path) -> None:
+    bench = Testbench(cache=cache)
+    try:
+        bench.start()
+        bench.apply_migrations()
+        database.stop_strays(bench.home)
+        _copy_with_owner(bench.home.database_folder, target.with_name(UNFINISHED))
+        target.with_name(UNFINISHED).rename(target)
+    finally:
+        bench.stop()
+
+
+def _copy_with_owner(source: Path, target: Path) -> None:
+    run(["cp", "--archive", "--no-target-directory", source, target], purpose="Copying a test database")
 
 
 def reset(home: Home) -> None:

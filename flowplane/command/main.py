@@ -21,6 +21,11 @@ INTERRUPTED = 130
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     sys.path.insert(0, str(ROOT))
+    from common.linux import require_linux
+
+    # On macOS, commands such as `export` work. Those that start servers check for themselves.
+    if os.name != "posix":
+        require_linux()
     try:
         status = _dispatch(list(sys.argv[1:] if argv is None else argv))
         sys.stdout.flush()

@@ -11,6 +11,8 @@ from pathlib import Path
 from select import POLLIN, poll
 from typing import Any, cast
 
+from common.linux import open_pidfd, signal_pidfd
+
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 ZOMBIE_STATES = frozenset("ZX")
 # Fields of /proc/<pid>/stat counted from the one after the name, which is field 2 and may hold spaces.
@@ -66,7 +68,7 @@ class ProcessId:
     def open(self) -> int | None:
         """Return a descriptor as in `handle`; the caller closes it."""
         try:
-            descriptor = os.pidfd_open(self.pid)
+            descriptor = open_pidfd(self.pid)
         except ProcessLookupError:
             return None
         if self.is_alive():
@@ -80,7 +82,7 @@ class ProcessId:
             if descriptor is None:
                 return False
             with suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, number)
+                signal_pidfd(descriptor, number)
             return True
 
     def wait(self, seconds: float) -> bool:
