@@ -6,6 +6,7 @@ whitespace.
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable, Mapping
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
@@ -121,6 +122,14 @@ class Environment:
             return tuple(ip_network(entry, strict=False) for entry in text.replace(",", " ").split())
 
         return self._parse(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
+
+    def program(self, name: str) -> str:
+        """Return the absolute path of an executable file, or "" if the variable is not set."""
+
+        def is_valid(path: str) -> bool:
+            return not path or (Path(path).is_absolute() and shutil.which(path) is not None)
+
+        return self._parse(name, "", str, "the absolute path of an executable file", is_valid)
 
     def fernet_keys(self, name: str) -> tuple[str, ...]:
         """Parse comma-separated Fernet keys. Errors never quote the keys."""

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import binaries
+from embedded import binaries, testbench
 from embedded.errors import SetupError
 from embedded.files import file_lock
 from embedded.home import locate
@@ -103,7 +103,7 @@ def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
             build.provide(locate().cache)
         # Download these now, because tests have no network access inside the testbed.
         definitions.provide(locate().cache)
-        binaries.provide_binaries(locate().cache)
+        binaries.provide_binaries(locate().cache, testbench.POSTGRES)
         with step("namespaces"):
             bed.create()
         return _rerun_inside(bed, cli_args)
@@ -123,7 +123,7 @@ def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
 
 def _product(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     # Build outside the testbed, where packages can be downloaded. Import from inside.
-    archives = product.provide(locate().cache, build.provide(locate().cache))
+    archives = product.provide(locate().cache)
     if not bed.is_inside():
         return _rerun_inside(bed, cli_args)
     with step("Flowplane images imported"):

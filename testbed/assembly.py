@@ -11,13 +11,14 @@ from testbed.recipe import Recipe
 
 
 def provide_base_layers(cache: Path, recipe: Recipe) -> list[Path]:
-    """Return the layers that a change to the code leaves alone: Debian's packages and the wheels.
+    """Return the layers that a change to the code leaves alone: Debian's packages, the wheels and Go programs.
 
     Raises:
         SetupError: a package or a wheel cannot be downloaded.
     """
     wheels = [layers.provide_wheels(cache, lock, str(target)) for target, lock in recipe.locks.items()]
-    return [layers.provide_debian(cache, recipe.suite, ",".join(recipe.packages)), *wheels]
+    programs = [layers.provide_program(cache, package, str(target)) for target, package in recipe.programs.items()]
+    return [layers.provide_debian(cache, recipe.suite, ",".join(recipe.packages)), *wheels, *programs]
 
 
 def list_files(recipe: Recipe) -> Iterator[tuple[Path, PurePosixPath]]:

@@ -1,4 +1,4 @@
-"""The large image layers that rarely change: Debian file systems and the wheels of a lock file."""
+"""The large image layers that rarely change: Debian file systems, the wheels of a lock file, and Go programs."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from embedded.setup import VENV
 from testbed import oci
 from testbed.cache import build_cached
 from testbed.steps import step
+from testbed.toolchain import run_go
 
-# Debian bookworm's; trixie's is newer than pyproject.toml allows.
+# Debian bookworm's.
 PYTHON = "3.11"
 EXCLUDED_PATHS = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/var/cache/apt/*", "/var/lib/apt/*")
 APT_SOURCES = (Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*")))
@@ -45,6 +46,19 @@ def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
 
     inputs = [lock.read_bytes(), destination.encode(), PYTHON.encode()]
     return build_cached(cache, "wheels", inputs, build) / "wheels.tar"
+
+
+def provide_program(cache: Path, package: str, destination: str) -> Path:
+    """Return a layer that has the Go program `path@version` as the file `destination`."""
+
+    def build(folder: Path) -> None:
+        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", package, GOBIN=str(folder))
+        (program,) = folder.iterdir()
+        program.chmod(0o755)
+        oci.write_layer(folder / "program.tar", [(program, destination)])
+        program.unlink()
+
+    return build_cached(cache, "program", [package.encode(), destination.encode()], build) / "program.tar"
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:

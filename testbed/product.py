@@ -9,13 +9,11 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
 from testbed import assembly, layers, oci
-from testbed.build import HELM, Programs
 from testbed.cache import build_cached
 from testbed.oci import Image
-from testbed.recipe import Recipe, read_recipe
+from testbed.recipe import read_recipe
 
 FLOWPLANE = "localhost/flowplane:dev"
 CONTAINERFILE = CHECKOUT / "Containerfile"
@@ -27,14 +25,13 @@ SERVERS_CONTENTS = {SERVERS: ("bookworm", "postgresql-15,redis-server"), NEWER_P
 SERVERS_USER = 999
 
 
-def provide(cache: Path, programs: Programs) -> list[Path]:
+def provide(cache: Path) -> list[Path]:
     """Return the archives to import, in order. A code change rebuilds only the last one.
 
     Raises:
         SetupError: the Containerfile cannot be reproduced, or a package or a wheel cannot be downloaded.
     """
     recipe = read_recipe(CONTAINERFILE)
-    helm = find_helm(recipe)
     base_layers = assembly.provide_base_layers(cache, recipe)
     base = layers.provide_base(cache, "product-base", base_layers)
 
@@ -42,28 +39,13 @@ def provide(cache: Path, programs: Programs) -> list[Path]:
         with TemporaryDirectory(dir=folder) as name:
             scratch = Path(name)
             assembly.copy_files(recipe, scratch / "root")
-            added = [
-                oci.write_layer(scratch / "helm.tar", [(programs.folder / "helm", helm)]),
-                assembly.write_code_layer(scratch / "root", scratch / "code.tar"),
-            ]
-            image = replace(recipe.image, name=FLOWPLANE, layers=[*base_layers, *added])
+            code = assembly.write_code_layer(scratch / "root", scratch / "code.tar")
+            image = replace(recipe.image, name=FLOWPLANE, layers=[*base_layers, code])
             oci.write_archive(folder / oci.ARCHIVE, [image], without=base_layers)
 
-    inputs = [bytes(base), bytes(programs.folder), helm.encode(), Path(__file__).read_bytes()]
+    inputs = [bytes(base), Path(__file__).read_bytes()]
     flowplane = build_cached(cache, "product-images", [*inputs, *assembly.read_inputs(recipe)], build)
     return [_provide_servers(cache), base, flowplane / oci.ARCHIVE]
-
-
-def find_helm(recipe: Recipe) -> str:
-    """Return Helm's path in the image. The testbed puts the Helm that it has already compiled there.
-
-    Raises:
-        SetupError: the Containerfile compiles another version, or other programs.
-    """
-    if list(recipe.programs.values()) != [HELM]:
-        compiled = ", ".join(recipe.programs.values()) or "nothing"
-        raise SetupError(f"The Containerfile compiles {compiled}, but testbed/build.py has {HELM}. Make them agree.")
-    return str(*recipe.programs)
 
 
 def _provide_servers(cache: Path) -> Path:

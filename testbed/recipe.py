@@ -24,7 +24,8 @@ VERSION_LABEL = "org.opencontainers.image.version"
 INSTALL_PACKAGES = r"apt-get install --yes --no-install-recommends ([a-z0-9][a-z0-9 .+-]*)"
 INSTALL_WHEELS = r"pip install --no-deps --require-hashes --only-binary :all: --no-compile --target (\S+) -r (\S+)"
 INSTALL_FRONTEND = r"npm ci --ignore-scripts --no-audit --no-fund"
-INSTALL_PROGRAM = r'CGO_ENABLED=0 GOBIN=(\S+) go install -trimpath -ldflags "-s -w" (\S+/(\S+)@v\S+)'
+# Go names a program after its path's last part, unless that is a major version.
+INSTALL_PROGRAM = r'CGO_ENABLED=0 GOBIN=(\S+) go install -trimpath -ldflags "-s -w" (\S+?/([^/]+)(?:/v\d+)?@v\S+)'
 # These add nothing to a recipe. The testbed compiles all Python code, and makes all files readable.
 HOUSEKEEPING = (
     r"apt-get update",

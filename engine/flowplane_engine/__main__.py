@@ -9,6 +9,7 @@ import os
 import signal
 import sys
 
+from flowplane_engine.log.program import choose_program
 from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.opening import open_data
@@ -23,6 +24,7 @@ def main() -> None:
     # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)
     try:
+        _choose_log_server(settings.log_server_program)
         folder = DataFolder(settings.data, settings.layout)
         if settings.salvage:
             _salvage(folder)
@@ -32,6 +34,13 @@ def main() -> None:
         # Print the code for the control plane, which is not this process's parent and cannot see its exit status.
         sys.stderr.write(f"flowplane-engine: {error} [{error.problem.code}]\n")
         sys.exit(error.problem.exit_code)
+
+
+def _choose_log_server(program: str) -> None:
+    try:
+        choose_program(program)
+    except OSError as error:
+        raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
 
 
 def _serve(settings: Settings, folder: DataFolder) -> None:

@@ -20,10 +20,8 @@ def python_command(module: str) -> list[str]:
     return [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", module]
 
 
-def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM) -> Callable[[], None] | None:
+def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM) -> Callable[[], None]:
     """Return a `preexec_fn` that makes the child exit whenever this process exits."""
-    if not sys.platform.startswith("linux"):
-        return None
     parent, prctl = os.getpid(), ctypes.CDLL(None).prctl
 
     def prepare() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import io
-import ssl
 from contextlib import closing, nullcontext
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
@@ -14,6 +13,7 @@ from minio import Minio
 from minio.error import MinioException
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
+from flowplane_engine.trust import make_client_context
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -38,7 +38,7 @@ class Bucket:
             region=store.region,
             secure=address.scheme == "https",
             http_client=urllib3.PoolManager(
-                timeout=_TIMEOUT, retries=_RETRY, maxsize=PARALLEL_REQUESTS, ssl_context=ssl.create_default_context()
+                timeout=_TIMEOUT, retries=_RETRY, maxsize=PARALLEL_REQUESTS, ssl_context=make_client_context()
             ),
         )
         if not store.is_path_style:

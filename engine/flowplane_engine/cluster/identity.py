@@ -5,6 +5,7 @@ They depend on the layout and the timeline too, so a node with other settings or
 
 from __future__ import annotations
 
+import ctypes
 import hmac
 import ipaddress
 import os
@@ -41,10 +42,18 @@ class ClusterIdentity:
 
         self.password = "key" + derive("password").hex()
         hosts = [TLS_NAME, *(route.host for route in settings.log_routes)]
-        descriptor = os.memfd_create("cluster-identity", 0)
+        descriptor = _create_memory_file()
         os.write(descriptor, _make_certificate(Ed25519PrivateKey.from_private_bytes(derive("key")), hosts))
         self.file = f"/proc/self/fd/{descriptor}"
         self.tls = make_tls_context(self.file)
+
+
+def _create_memory_file() -> int:
+    # A Python that was built for old systems, such as conda-forge's, lacks `os.memfd_create`.
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"cluster-identity", 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
 
 
 def _make_certificate(key: Ed25519PrivateKey, hosts: list[str]) -> bytes:

@@ -59,6 +59,7 @@ class Settings:
     data: Path
     layout: Layout
     cluster: ClusterSettings | None
+    log_server_program: str
     listen: Address
     shares_port: bool
     advertise: Address | None
@@ -108,6 +109,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
     add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=_parse_hosts)
     add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=_parse_hosts)
+    add("log-server-program", "FILE", "your own nats-server (the installed one)", default="")
     add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=_parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
@@ -168,6 +170,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         data=args.data,
         layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id),
         cluster=cluster,
+        log_server_program=args.log_server_program,
         listen=args.listen,
         shares_port=args.share_port,
         advertise=args.advertise,

@@ -40,6 +40,8 @@ def build_environment(
         values["VIEW_DISK"] = desired.size.disk_mib // 4
         if settings.private_networks:
             values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
+    if settings.log_server_program:
+        values["LOG_SERVER_PROGRAM"] = settings.log_server_program
     if desired.size.partitions > 1:
         values["PARTITIONS"] = desired.size.partitions
     if desired.size.replication_factor > 1:

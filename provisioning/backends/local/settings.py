@@ -21,6 +21,7 @@ class LocalSettings:
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
         private_networks: those that webhooks, exports and sources may reach besides public ones.
+        log_server_program: the operator's own nats-server. If empty, each release runs the one that it came with.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
     """
@@ -33,5 +34,6 @@ class LocalSettings:
     engine_user: str | None = None
     memory_budget_mib: int | None = None
     private_networks: tuple[str, ...] = ()
+    log_server_program: str = ""
     address: str = "localhost"
     store: BackupStore | None = None

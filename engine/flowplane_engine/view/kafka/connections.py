@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from aiokafka import errors
 from aiokafka.conn import AIOKafkaConnection
 
+from flowplane_engine.trust import make_client_context
 from flowplane_engine.view.kafka.errors import KafkaFailed
 from flowplane_engine.view.kafka.settings import join_address
 from flowplane_engine.view.outbound.addresses import UNENCRYPTED, resolve_allowed
@@ -102,8 +103,7 @@ class Connections:
         async with asyncio.timeout(TIMEOUT_SECONDS):
             *others, last = await loop.run_in_executor(self._thread, self._resolve, broker)
         if self._settings.tls and self._tls is None:
-            authority = self._settings.ca_certificate or None
-            self._tls = await loop.run_in_executor(self._thread, lambda: ssl.create_default_context(cadata=authority))
+            self._tls = await loop.run_in_executor(self._thread, make_client_context, self._settings.ca_certificate)
         # By address, because a second lookup of the name may give another one.
         for address in others:
             with suppress(OSError):

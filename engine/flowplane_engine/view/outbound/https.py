@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import h11
 
 from flowplane_engine import __version__
+from flowplane_engine.trust import make_client_context
 from flowplane_engine.view.outbound.addresses import UNENCRYPTED, resolve_allowed
 
 if TYPE_CHECKING:
@@ -57,7 +58,7 @@ class HttpsClient:
         self._timeout_seconds = timeout_seconds
         # A lookup cannot be cancelled. In the loop's own threads, slow ones would keep the view from its log server.
         self._threads = ThreadPoolExecutor(lookups, "https")
-        self._tls = self._threads.submit(ssl.create_default_context, cadata=authority or None)
+        self._tls = self._threads.submit(make_client_context, authority)
 
     async def request(
         self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int = 0
