@@ -2,6 +2,12 @@
 # Settings: FLOWPLANE_HOME (state), FLOWPLANE_CACHE (downloads), and the ports FLOWPLANE_WEB_PORT,
 # FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT. Tests only: FLOWPLANE_TEST_KUBECONFIG (docs/testing.md).
 
+ifeq ($(OS),Windows_NT)
+$(error Flowplane needs Linux: run it in WSL 2. README.md shows how, under 'macOS and Windows')
+else ifneq ($(shell uname -s),Linux)
+$(error Flowplane needs Linux: run it in a Linux container. README.md shows how, under 'macOS and Windows')
+endif
+
 PYTHON ?= python3
 BIN := .venv/bin
 SETUP := $(PYTHON) -m embedded.setup
@@ -9,13 +15,9 @@ EMBEDDED := $(BIN)/python -m embedded
 TESTBED := $(BIN)/python -m testbed
 PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
 # With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the testbed.
-PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST) $(call report,kubernetes)
-# Many tests wait for processes, so there are more workers than cores. A selection runs in one process.
-WORKERS = $(if $(ARGS),0,4)
-# How much of the Kubernetes tests `make test` runs: smoke or changed.
-KUBERNETES = smoke
-REPORTS := build/test-reports
-report = $(if $(ARGS),,--junit-xml "$(CURDIR)/$(REPORTS)/$(1).xml")
+PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST)
+RUN_SUITES := exec $(BIN)/python -m tests.runner
+COVERAGE := $(BIN)/python -m coverage
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
 
@@ -23,9 +25,10 @@ UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --pyth
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
-.PHONY: wheel engine kafka engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
+.PHONY: help demo demo-down backup restore shell setup check test screenshots bench
+.PHONY: wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs
+.PHONY: testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
@@ -48,7 +51,7 @@ restore: setup ## Restore such a backup (FROM=FILE; IDENTITY=FILE: the private k
 engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its data directory; ARGS=--help)
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
 
-kafka: setup-development ## Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
+kafka: setup-servers ## Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
 	@cd engine && exec ../$(BIN)/python -m tests.servers.kafka --port $(or $(PORT),9092)
 
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
@@ -56,7 +59,7 @@ engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and
 
 wheel: setup ## Build Flowplane's wheel into dist/
 	@rm -f dist/flowplane-*.whl
-	$(BIN)/python -m hatchling build --target wheel
+	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell
@@ -64,56 +67,56 @@ shell: setup ## Open a Django shell in the demo's environment
 setup:
 	@$(SETUP) embedded
 
-setup-development:
-	@$(SETUP) development
+# embedded/setup.py lists the purposes.
+setup-%:
+	@$(SETUP) $*
 
-setup-bench:
-	@$(SETUP) bench
-
-check: setup-development ## Check formatting, lint, types, import contracts, and missing or unsafe migrations
+check: setup-check ## Check formatting, lint, types, import contracts, workflows, and missing or unsafe migrations
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(EMBEDDED) detached -- $(BIN)/mypy
 	cd engine && ../$(BIN)/mypy
 	PYTHONPATH=engine $(BIN)/lint-imports
+	$(BIN)/actionlint .github/workflows/*.yml
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
 	$(PYTEST) --quiet tests/architecture/test_migrations.py
 
-# The suites run in parallel, so their output is interleaved. A summary follows.
-test: setup-development ## Run the test suite on real servers and engines (ARGS='-k name': selected control plane tests)
+test: setup-development ## Run the quick tests, on real servers and engines (ARGS='-k name': selected control plane tests of any suite)
 ifdef ARGS
 	@echo "Not run: the tests of the engine (make test-engine ARGS=...) and of Kubernetes (make test-kubernetes ARGS=...)."
-	@exec $(MAKE) test-here
+	$(PYTEST) -m "not chaos and not kubernetes" -n $(or $(WORKERS),0) $(ARGS)
 else
-	@rm -rf $(REPORTS)
-	@started=$$(date +%s); kubernetes=test-kubernetes-$(KUBERNETES); \
-	[ "$$(id -u)" = 0 ] || { kubernetes=; echo "Not run: the tests marked kubernetes, which need root."; }; \
-	$(MAKE) --jobs=3 --keep-going test-here test-engine $$kubernetes; status=$$?; \
-	$(BIN)/python -m tests.budget "make test" --began $$started --reports $(REPORTS) \
-		--minutes $(if $(filter smoke,$(KUBERNETES)),15,25); \
-	exit $$status
+	@$(RUN_SUITES) quick
 endif
 
-test-engine: setup-development ## Run the engine's tests
-	cd engine && ../$(BIN)/python -m pytest -m "not chaos" $(call report,engine) $(ARGS)
+test-all: ## Run the quick tests and the five suites below (root)
+test-changed: ## Run each of those five suites whose files have changed since it last passed on this machine
+test-product: ## Run the longer journeys through the whole product, its wheel and its commands
+test-faults: ## Run the tests with kills, damage and outages (Linux 6.5, user namespaces)
+test-servers: ## Run the tests with outside servers and tools (Java, Maven)
+test-browser: ## Run the tests of the console in Chromium
+test-all test-changed test-product test-faults test-servers test-browser: setup-development
+	@$(if $(ARGS),$(error $@ takes no ARGS. Select tests with `make test ARGS=...` or `make test-engine ARGS=...`))
+	@$(RUN_SUITES) $(@:test-%=%)
 
-test-here: setup-development
-	$(PYTEST) -m "not chaos and not kubernetes" -n $(WORKERS) $(call report,control-plane) $(ARGS)
-
-test-kubernetes: setup-development ## Run the Kubernetes tests on the testbed (root)
+test-kubernetes: setup-kubernetes ## Run the Kubernetes tests on the testbed (root)
 ifdef ARGS
 	$(PYTEST_ON_KUBERNETES) -m "kubernetes and not chaos" $(ARGS)
 else
-	$(BIN)/python -m tests.kubernetes_tier -- $(PYTEST_ON_KUBERNETES)
+	@$(RUN_SUITES) kubernetes
 endif
 
-test-kubernetes-smoke: setup-development
-	$(PYTEST_ON_KUBERNETES) -m "kubernetes and smoke" $(ARGS)
+test-engine: $(if $(ARGS),setup-development,setup-faults setup-servers) ## Run the engine's tests of all suites (ARGS=tests/core: a selection)
+	cd engine && ../$(BIN)/python -m pytest -m "not chaos" -n $(or $(WORKERS),$(if $(ARGS),0,3)) $(ARGS)
 
-test-kubernetes-changed: setup-development
-	$(BIN)/python -m tests.kubernetes_tier --if-changed -- $(PYTEST_ON_KUBERNETES)
+coverage: setup-development ## Report the line and branch coverage of the quick tests (SUITES='quick faults': of these)
+	@rm -rf build/coverage
+	@$(COVERAGE) run -m tests.runner $(or $(SUITES),quick)
+	@$(COVERAGE) combine --quiet
+	@$(COVERAGE) json --quiet -o - | $(BIN)/python -m tests.runner.branches
+	@$(COVERAGE) html
 
-test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods
+test-kubernetes-long: setup-kubernetes setup-servers ## Run the slow Kubernetes tests, with Flowplane itself in pods
 	@# The testbed has no way to Maven's repository.
 	cd engine && ../$(BIN)/python -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
@@ -126,20 +129,20 @@ chaos-k8s: chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories ## Test reg
 # These tests kill and freeze Kubernetes components, so they always start their own testbed.
 chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories: export FLOWPLANE_TEST_KUBECONFIG =
 
-chaos-k8s-simulated: setup-development ## Run the first part of chaos-k8s: faults, with simulated pods
+chaos-k8s-simulated: setup-kubernetes ## Run the first part of chaos-k8s: faults, with simulated pods
 	$(TESTBED) around --tier simulated -- $(PYTEST) \
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s-engines: setup-development ## Run the second part of chaos-k8s: killed workers, with real engines
+chaos-k8s-engines: setup-kubernetes ## Run the second part of chaos-k8s: killed workers, with real engines
 	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
-chaos-k8s-histories: setup-development ## Run the third part of chaos-k8s: the engine's faults, in pods (SEED=1, KILLS=50)
+chaos-k8s-histories: setup-kubernetes setup-faults ## Run the third part of chaos-k8s: the engine's faults, in pods (SEED=1, KILLS=50)
 	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
 
-testbed-build: setup-development
+testbed-build: setup-kubernetes
 	$(TESTBED) build
 
-testbed-up: setup-development ## Start the Kubernetes testbed (TIER=control, simulated, node or all)
+testbed-up: setup-kubernetes ## Start the Kubernetes testbed (TIER=control, simulated, node or all)
 	@exec $(TESTBED) up $(TIER)
 
 testbed-down: setup-development ## Stop the testbed and delete its state
@@ -148,10 +151,10 @@ testbed-down: setup-development ## Stop the testbed and delete its state
 testbed-status: setup-development ## Show the testbed's running components, their addresses and memory use
 	@exec $(TESTBED) status
 
-chaos-engine: setup-development ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
+chaos-engine: setup-faults setup-servers ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
-chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
+chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
 	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases
 
 chaos-kills: setup-development
@@ -163,7 +166,7 @@ chaos-nodes: setup-development
 chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)
 
-chaos-samples: setup-development ## Install each client of the Connect page and run its sample (needs Java, Maven and Node.js)
+chaos-samples: setup-servers ## Install each client of the Connect page and run its sample (needs Java, Maven and Node.js)
 	$(PYTEST) -m chaos tests/e2e/test_samples.py $(ARGS)
 
 chaos-product: setup-development
@@ -172,7 +175,7 @@ chaos-product: setup-development
 static-stability: setup-development ## Test engines with the control plane stopped for half an hour, under load
 	$(PYTEST) -s --off-seconds 1800 tests/e2e/test_static_stability.py
 
-screenshots: setup-development ## Regenerate the screenshots in docs/images
+screenshots: setup-browser ## Regenerate the screenshots in docs/images
 	$(BIN)/python -m embedded.screenshots
 
 bench: bench-product bench-queue bench-engine bench-doors ## Run the product, queue, engine and API benchmarks in sequence (two idle cores; an hour)
@@ -183,13 +186,13 @@ bench-product: setup-development ## Measure the time to a healthy cluster, an id
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue
 
-bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
+bench-engine: setup-servers ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
 
 bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
 	@$(BIN)/python -m bench.view $(ARGS)
 
-bench-events: setup-development ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
+bench-events: setup-servers ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
 	@$(BIN)/python -m bench.events $(ARGS)
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
@@ -211,7 +214,10 @@ format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
-lock: setup-development ## Regenerate the lock files (UPGRADE=1: with the newest versions)
-	for name in engine conformance runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
+lock: setup-development lock-programs ## Regenerate the lock files (UPGRADE=1: with the newest versions)
+	for name in engine log-server conformance runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
-	npm install --package-lock-only --ignore-scripts --no-audit --no-fund
+	PATH="$(CURDIR)/$(BIN):$$PATH" npm install --package-lock-only --ignore-scripts --no-audit --no-fund
+
+lock-programs: setup ## Add what requirements/programs.lock lacks, such as a platform (UPGRADE=1: take the newest versions)
+	$(BIN)/python -m embedded.conda_forge $(if $(UPGRADE),upgrade,lock) requirements/programs.lock

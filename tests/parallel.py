@@ -17,6 +17,8 @@ FIRST = (
     "tests/released/",
     "tests/e2e/",
     "tests/embedded/test_backups.py",
+    "tests/architecture/",
+    "tests/console/",
     "tests/provisioning/",
 )
 

@@ -1,15 +1,15 @@
 """The manual's links lead somewhere, and its reference is complete."""
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from config import settings
+from tests.sources import list_sources
 
 ROOT = Path(__file__).parents[2]
-FILES = subprocess.run(["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+FILES = list_sources(ROOT)
 PAGES = [name for name in FILES if name.endswith(".md")]
 
 
@@ -36,7 +36,9 @@ def test_links_lead_to_a_file_and_heading(name):
 def test_pages_that_code_and_charts_name_exist():
     sources = [name for name in FILES if not name.startswith("tests/") and not name.endswith((".png", ".md", ".xz"))]
     named = {
-        link for name in sources for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text())
+        link
+        for name in sources
+        for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text("latin-1"))
     }
     assert named
     assert [link for link in named if not leads_somewhere(ROOT, link)] == []

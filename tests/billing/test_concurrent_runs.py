@@ -2,11 +2,14 @@
 
 import os
 
+import pytest
 from django.conf import settings
 
 from bench.billing_run import compare_runs
 from billing.services.invoices import BATCH
 from embedded.home import Home, locate
+
+pytestmark = pytest.mark.faults
 
 
 def test_three_runs_with_a_kill_write_the_same_invoices_as_one(django_db_setup):

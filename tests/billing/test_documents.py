@@ -72,6 +72,7 @@ def remove_colour_profile(pdf):
     return damaged.getvalue()
 
 
+@pytest.mark.servers
 def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp_path):
     internal = bill(country="NL")
     Seller.objects.create(**GERMAN_SELLER)
@@ -112,6 +113,7 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     assert "reduces invoice " + domestic.number in read_text(files["credit-note.pdf"])
 
 
+@pytest.mark.product
 def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, browser, bearer):
     seller = Seller.objects.create(**GERMAN_SELLER)
     invoice = make_invoice(alice.organization)
@@ -137,6 +139,7 @@ def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, b
     assert f"Total in EUR {format_money(invoice.total, 'EUR')}" in text
 
 
+@pytest.mark.product
 def test_a_draft_is_marked_and_has_no_xml(alice, browser, price_books):
     BillingAccount.objects.create(organization=alice.organization, currency="KWD", country="KW")
     draft, session = make_draft(alice.organization), browser(alice)
@@ -171,6 +174,7 @@ def test_without_pango_only_the_pdf_is_missing(alice, browser, tmp_path, monkeyp
     assert session.get(f"/invoices/{invoice.pk}/xml").status_code == 200
 
 
+@pytest.mark.product
 def test_the_pdf_writer_fetches_no_url(tmp_path):
     style = tmp_path / "style.css"
     style.write_text("p { color: red }")

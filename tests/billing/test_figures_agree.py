@@ -99,6 +99,7 @@ def check_month(console, rest, site, period):
 
 
 @pytest.mark.usefixtures("month")
+@pytest.mark.product
 def test_preview_draft_and_final_invoice_agree_everywhere(alice, browser, api, site, period):
     console, rest = browser(alice), api(alice)
     preview = check_month(console, rest, site, period)

@@ -38,7 +38,6 @@ def token_url(tenant: Installation) -> Iterator[str]:
         server.shutdown()
 
 
-@pytest.mark.smoke
 def test_a_stock_client_fulfils_orders_through_the_edge(tenant: Installation, token_url: str, tmp_path: Path) -> None:
     variables = {
         "ZEEBE_ADDRESS": tenant.address,

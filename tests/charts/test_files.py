@@ -7,12 +7,13 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 import yaml
 
 from config.postgres_tools import find_tools
 from embedded.setup import CHECKOUT
 from tests.charts.shared import PRODUCT, derive_files
-from tests.config.postgres import NEWER_PROGRAMS
+from tests.config.postgres import provide_newer_programs
 
 METRIC = re.compile(r"flowplane_[a-z_]+")
 
@@ -33,11 +34,12 @@ def test_alerts_name_metrics_and_runbook_sections_that_exist() -> None:
         assert anchor in {"", *anchors}, rule["alert"]
 
 
+@pytest.mark.servers
 def test_the_backups_init_container_copies_programs_that_run_elsewhere(tmp_path: Path) -> None:
     # An init container can run twice on the same volume.
     for _ in range(2):
         argv = ["sh", PRODUCT / "files" / "copy-postgres.sh", tmp_path]
-        subprocess.run(argv, env={"PATH": f"{NEWER_PROGRAMS}:{os.defpath}"}, check=True)
+        subprocess.run(argv, env={"PATH": f"{provide_newer_programs()}:{os.defpath}"}, check=True)
     tools = find_tools(tmp_path / "bin", server_major=18)
     for program in (tools.dump, tools.restore):
         trace = subprocess.run([program, "-V"], env={"LD_DEBUG": "libs"}, capture_output=True, text=True, check=True)

@@ -1,48 +1,102 @@
-"""The wheel's dependencies follow requirements/embedded.in and its lock."""
+"""The dependencies of both wheels follow their imports and their lock files."""
 
 from __future__ import annotations
 
 import re
+import sys
 import tomllib
+from importlib.metadata import packages_distributions
+from itertools import chain
 
 import pytest
 from django.conf import settings
 from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
 from packaging.version import Version
 
 from embedded.setup import CHECKOUT
 from flowplane.packaging.front_end import ICONS_FOLDER, STATIC_FOLDERS
+from tests.sources import list_imports
 
-PROJECT = tomllib.loads((CHECKOUT / "pyproject.toml").read_text())["project"]
-DECLARED = {requirement.name.lower(): requirement for requirement in map(Requirement, PROJECT["dependencies"])}
-LOCKED = dict(re.findall(r"^([\w.-]+)==(\S+)", (CHECKOUT / "requirements/embedded.txt").read_text(), re.MULTILINE))
+# Each project, with its files in requirements/ and its packages.
+PROJECTS = {
+    ".": (["embedded"], ["billing", "common", "config", "console", "embedded", "flowplane", "provisioning", "tenants"]),
+    "engine": (["engine", "log-server", "conformance"], ["flowplane_engine"]),
+}
 # A checkout's virtual environment comes with pip.
 ONLY_IN_THE_WHEEL = {"pip"}
-# Their major version is the year, and the newest list of authorities, time zones or VAT rates is the best.
-UNBOUNDED = {"certifi", "eu-vat-rates-data", "tzdata"}
+# Their major version is the year, so it says nothing about compatibility.
+UNBOUNDED = {"certifi", "eu-vat-rates-data", "regex", "tzdata"}
+# We use private names of these, which any minor release may change.
+ONE_MINOR_VERSION = {"aiokafka", "django-allauth", "drf-spectacular", "minio", "nats-py", "pyzeebe"}
+DEVELOPMENT_TOOLS = {CHECKOUT / "embedded/screenshots.py"}
+
+each_project = pytest.mark.parametrize("project", PROJECTS)
+
+
+def read_project(project: str) -> dict:
+    return tomllib.loads((CHECKOUT / project / "pyproject.toml").read_text())["project"]
+
+
+def read_declared(project: str) -> dict[str, Requirement]:
+    table = read_project(project)
+    requirements = map(Requirement, chain(table["dependencies"], *table.get("optional-dependencies", {}).values()))
+    return {each.name.lower(): each for each in requirements if each.name not in ONLY_IN_THE_WHEEL}
+
+
+def read_locked(*names: str) -> dict[str, str]:
+    text = "".join((CHECKOUT / "requirements" / f"{name}.txt").read_text() for name in names)
+    return dict(re.findall(r"^([\w.-]+)==(\S+)", text, re.MULTILINE))
 
 
 def read_requirements(name: str) -> list[Requirement]:
     found = []
     for line in (CHECKOUT / "requirements" / name).read_text().splitlines():
-        if text := line.partition("#")[0].strip():
+        if (text := line.partition("#")[0].strip()) and not text.startswith("-c "):
             found += read_requirements(text.removeprefix("-r ")) if text.startswith("-r ") else [Requirement(text)]
     return found
 
 
-def test_pyproject_lists_what_the_demo_requires() -> None:
-    required = {requirement.name.lower(): requirement.extras for requirement in read_requirements("embedded.in")}
-    assert {name: DECLARED[name].extras for name in DECLARED.keys() - ONLY_IN_THE_WHEEL} == required
+@each_project
+def test_pyproject_lists_what_is_locked(project: str) -> None:
+    required = {
+        each.name.lower(): each.extras for name in PROJECTS[project][0] for each in read_requirements(f"{name}.in")
+    }
+    assert {name: each.extras for name, each in read_declared(project).items()} == required
 
 
-@pytest.mark.parametrize("name", sorted(DECLARED.keys() - ONLY_IN_THE_WHEEL))
-def test_bounds_admit_the_locked_version_and_no_other_major_version(name: str) -> None:
-    bounds, locked = DECLARED[name].specifier, Version(LOCKED[name])
-    # Before 1.0, the second number counts as the major version.
-    prefix, major = ("", locked.major) if locked.major else ("0.", locked.minor)
-    assert locked in bounds
-    assert f"{prefix}{major - 1}.999" not in bounds
-    assert name in UNBOUNDED or f"{prefix}{major + 1}" not in bounds
+@each_project
+def test_every_imported_package_is_declared(project: str) -> None:
+    packages, declared = PROJECTS[project][1], read_declared(project).keys()
+    sources = {path for package in packages for path in (CHECKOUT / project / package).rglob("*.py")}
+    imported = set().union(*map(list_imports, sources - DEVELOPMENT_TOOLS)) - {*sys.stdlib_module_names, *packages}
+    wheels = packages_distributions()
+    assert {name for name in imported if not declared & {*map(canonicalize_name, wheels.get(name, ()))}} == set()
+
+
+@each_project
+def test_bounds_admit_the_locked_version_and_no_other_major_version(project: str) -> None:
+    versions = read_locked(*PROJECTS[project][0])
+    for name, requirement in read_declared(project).items():
+        bounds, locked = requirement.specifier, Version(versions[name])
+        # Before 1.0, the second number counts as the major version.
+        is_narrow = name in ONE_MINOR_VERSION or not locked.major
+        prefix, number = (f"{locked.major}.", locked.minor) if is_narrow else ("", locked.major)
+        assert locked in bounds, name
+        assert f"{prefix}{number - 1}.999" not in bounds, name
+        assert name in UNBOUNDED or f"{prefix}{number + 1}" not in bounds, name
+
+
+@each_project
+def test_no_later_python_is_refused(project: str) -> None:
+    versions = ["3.11.0", "3.12.1", "3.13.0", "3.14.0", "3.99.0"]
+    assert list(SpecifierSet(read_project(project)["requires-python"]).filter(versions)) == versions
+
+
+@pytest.mark.parametrize("name", ["engine", "log-server", "conformance", "runtime", "embedded"])
+def test_the_tests_run_on_the_versions_that_are_shipped(name: str) -> None:
+    assert read_locked(name).items() - read_locked("development").items() == set()
 
 
 def test_the_build_knows_every_folder_of_front_end_files() -> None:

@@ -29,11 +29,12 @@ from embedded.processes import run
 from embedded.scratch import engine_ports, free_port, temporary_folder
 from embedded.setup import CHECKOUT
 from tests.embedded.helpers import read_until
+from tests.sources import list_sources
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 PACKAGES = ("billing", "common", "config", "console", "provisioning", "tenants", "embedded", "examples")
 DIST_INFO = f"flowplane-{__version__}.dist-info"
@@ -127,16 +128,16 @@ def contents(wheel: Path) -> dict[str, bytes]:
 
 
 def source_files(*paths: str) -> list[str]:
-    """Return the files that a commit of the working tree would hold."""
-    argv = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", *paths]
-    return [name for name in run(argv, purpose="Listing", cwd=CHECKOUT).split("\0") if (CHECKOUT / name).is_file()]
+    return [name for name in list_sources(CHECKOUT) if not paths or any(map(Path(name).is_relative_to, paths))]
 
 
 def test_wheel_has_one_package_with_every_file_of_the_product(wheel: Path) -> None:
     names = contents(wheel).keys()
     assert {name.partition("/")[0] for name in names} == {"flowplane", DIST_INFO}
     engine = ("engine/flowplane_engine", "engine/pyproject.toml", "LICENSE", "NOTICE")
-    engine += ("requirements/engine.txt", "requirements/conformance.txt")
+    engine += tuple(
+        f"requirements/{name}" for name in ("engine.txt", "log-server.txt", "conformance.txt", "programs.lock")
+    )
     assert {f"flowplane/{name}" for name in source_files(*PACKAGES, *engine, "charts", "manage.py")} - names == set()
 
 

@@ -320,7 +320,7 @@ def test_concurrent_backup_to_the_same_file_is_refused(tmp_path: Path) -> None:
     assert read(tmp_path / "backup.age") == DUMP
 
 
-@pytest.fixture(params=["limit", "tmpfs"] if os.geteuid() == 0 else ["limit"])
+@pytest.fixture(params=["limit", pytest.param("tmpfs", marks=pytest.mark.faults)] if os.geteuid() == 0 else ["limit"])
 def small_disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
     """Yield a folder where writes fail beyond 1 MiB, through a small disk or a file size limit."""
     if request.param == "limit":

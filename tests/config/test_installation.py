@@ -28,10 +28,10 @@ from config.database_server import PROCESSES
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
-from tests.config.postgres import NEWER_PROGRAMS
+from tests.config.postgres import provide_newer_programs
 from tests.e2e.canaries import encodings_of
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]
 
 # Enough for a restore to take a second or so, in which it can be killed.
 CLUSTERS = 300
@@ -152,7 +152,7 @@ class Installation:
 
     def schema(self, database: str = "flowplane") -> str:
         """Return the schema as SQL, including owners, grants, default privileges, policies and triggers."""
-        argv = [str(self.bench.binaries.postgres / "bin" / "pg_dump"), "--schema-only", "--username=postgres", database]
+        argv = [str(self.bench.binaries.postgres / "pg_dump"), "--schema-only", "--username=postgres", database]
         env = {"PGHOST": str(self.bench.home.postgres), "PATH": os.environ["PATH"]}
         result = subprocess.run(argv, env=env, capture_output=True, text=True, check=True)
         # Each dump has a random restrict key, and a restore changes how casts in conditions are printed.
@@ -178,8 +178,7 @@ def installation() -> Iterator[Installation]:
     """Yield the installation that this module's tests share. Each test must leave it unchanged."""
     bench = Testbench()
     try:
-        bench.start()
-        bench.migrate()
+        bench.start_migrated()
         installation = Installation(bench)
         with installation.connect("flowplane_owner") as connection:
             fill(connection, CLUSTERS)
@@ -351,7 +350,7 @@ def spies(installation: Installation, tmp_path: Path) -> Spies:
     folder = tmp_path / "bin"
     folder.mkdir()
     for name in ("pg_dump", "pg_restore"):
-        real = installation.bench.binaries.postgres / "bin" / name
+        real = installation.bench.binaries.postgres / name
         (folder / name).write_text(
             f'#!/bin/sh\necho "ARGV $*" >>{tmp_path}/notes\nenv >>{tmp_path}/notes\nexec {real} "$@"\n'
         )
@@ -587,8 +586,8 @@ def test_an_older_schema_is_migrated_forward(installation: Installation, reset_d
 
 def test_restore_works_with_programs_newer_than_the_server(installation: Installation, reset_database: None) -> None:
     schema, clusters = installation.schema(), installation.clusters()
-    path = installation.back_up(POSTGRES_BIN=str(NEWER_PROGRAMS))
-    result = installation.run(*installation.restore_arguments(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
+    path = installation.back_up(POSTGRES_BIN=str(provide_newer_programs()))
+    result = installation.run(*installation.restore_arguments(path), POSTGRES_BIN=str(provide_newer_programs()))
     assert result.status == 0, result.output
     assert (installation.schema(), installation.clusters()) == (schema, clusters)
 

@@ -17,7 +17,7 @@ from config.postgres_tools import find_tools
 from embedded import database
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
-from tests.config.postgres import NEWER_PROGRAMS, PROGRAMS
+from tests.config.postgres import PROGRAMS, provide_newer_programs
 
 
 def provide_roles_as_managed_administrator(home, _binaries):
@@ -46,7 +46,7 @@ def url():
 
 @pytest.fixture(scope="module")
 def newer_dump(url):
-    return subprocess.run([NEWER_PROGRAMS / "pg_dump", "-Fc", url], capture_output=True, check=True).stdout
+    return subprocess.run([provide_newer_programs() / "pg_dump", "-Fc", url], capture_output=True, check=True).stdout
 
 
 def test_roles_can_be_created_without_a_superuser(url):
@@ -56,11 +56,13 @@ def test_roles_can_be_created_without_a_superuser(url):
             web.execute("CREATE TABLE mine ()")
 
 
+@pytest.mark.servers
 def test_only_timeout_errors_of_a_newer_pg_restore_are_ignored(url, newer_dump):
     with pytest.raises(InstallationBackupError, match='"words" already exists'):
-        find_tools(NEWER_PROGRAMS, server_major=16).restore_dump(read_database_url(url), iter([newer_dump]))
+        find_tools(provide_newer_programs(), server_major=16).restore_dump(read_database_url(url), iter([newer_dump]))
 
 
+@pytest.mark.servers
 def test_an_older_pg_restore_asks_for_newer_programs(newer_dump):
     with pytest.raises(InstallationBackupError, match="a newer pg_dump wrote this backup"):
         find_tools(PROGRAMS, server_major=16).check(iter([newer_dump]))

@@ -16,6 +16,8 @@ import pytest
 from common import pulse
 from tests.provisioning.shared_region import CHECKOUT
 
+pytestmark = pytest.mark.faults
+
 WORKER = ("-m", "celery", "-A", "config.celery", "worker", "--pool", "threads", "--concurrency", "1")
 QUIET = ("--without-gossip", "--without-mingle", "--without-heartbeat", "--loglevel", "INFO")
 

@@ -106,6 +106,7 @@ def test_an_endless_body_is_refused_before_its_end(call):
     assert response["code"] == "payload_too_large"
 
 
+@pytest.mark.faults
 def test_partial_request_has_no_effect_and_an_idle_connection_stays_open(port, headers, call):
     before = call("GET", ORGANIZATION)["name"]
     with closing(http.client.HTTPConnection("127.0.0.1", port)) as aborted:

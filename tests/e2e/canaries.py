@@ -48,7 +48,7 @@ def find_canaries(canaries: Mapping[str, str], chunks: Iterator[Chunk]) -> list[
 
 def postgres_dump(stack: Stack) -> Iterator[Chunk]:
     """Yield a text dump of the database."""
-    dump = stack.machine.binaries.postgres / "bin" / "pg_dump"
+    dump = stack.machine.binaries.postgres / "pg_dump"
     address = stack.database_address()
     text = subprocess.run([dump, "--dbname", address, "--inserts"], capture_output=True, check=True).stdout
     yield "a dump of PostgreSQL", text

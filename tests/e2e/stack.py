@@ -29,6 +29,7 @@ from embedded.processes import OsProcess, user_arguments
 from embedded.scratch import engine_ports, free_ports, temporary_home
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
+from embedded.testbench import copy_migrated_database
 
 # Generous even on a busy machine.
 TIMEOUT_SECONDS = 300.0
@@ -257,6 +258,7 @@ def temporary_machine() -> Iterator[Machine]:
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
         patch.setenv("FLOWPLANE_ENGINE_PRIVATE_NETWORKS", "127.0.0.1")
+        copy_migrated_database(home)
         yield prepare_machine(home, free_ports())
 
 

@@ -13,10 +13,10 @@ import pytest
 from embedded.http_client import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
-from engine.tests.go_tools import build_go_tool
+from engine.tests.npm_tools import provide_zbctl
 from tests.e2e.engine import REST_CLIENT, is_accepted, is_refused, wait_until_accepted
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")
@@ -35,8 +35,9 @@ def variables(stack, customer):
     customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
 
+@pytest.mark.servers
 def test_zbctl_needs_only_the_env_file(variables, tmp_path):
-    zbctl = build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
+    zbctl = provide_zbctl()
 
     def status(**overrides):
         # zbctl keeps its token in the home folder.
@@ -56,9 +57,10 @@ def run_script(script, folder, **variables):
     return result.stdout
 
 
+@pytest.mark.servers
 def test_the_shell_file_needs_no_file_of_the_installation(stack, customer, variables, tmp_path):
     created = customer.api("POST", f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials", {"name": "shell"})
-    script, zbctl = created["env_files"]["shell"], build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
+    script, zbctl = created["env_files"]["shell"], provide_zbctl()
     assert str(stack.home.root) not in script
     assert "Leader, Healthy" in run_script(script + '"$ZBCTL" status', tmp_path, ZBCTL=zbctl)
 

@@ -12,7 +12,7 @@ from embedded.processes import processes_inside
 from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_tasks, running_cluster, steps_of
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")

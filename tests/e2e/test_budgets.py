@@ -5,7 +5,7 @@ import pytest
 from tests.e2e.clusters import running_cluster
 from tests.provisioning.backends.ledger import Ledger, retried
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(600)]
 
 OVERSPEND = """
 from datetime import timedelta

@@ -11,7 +11,7 @@ from embedded.screenshots import BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.stack import Stack
 
-pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
+pytestmark = [pytest.mark.browser, pytest.mark.engine]
 
 FIRST_LOAD_BYTES = 150 * 1024
 

@@ -9,7 +9,7 @@ from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUs
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 
-pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from embedded.setup import CHECKOUT
 from tests.e2e.clusters import running_cluster
 from tests.kafka import starting_kafka
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine]
+pytestmark = [pytest.mark.servers, pytest.mark.engine]
 
 
 @pytest.fixture

@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 from uuid import uuid4
 
 import pytest
+import redis
 import requests
 
 from embedded.errors import SetupError
@@ -20,7 +20,7 @@ from provisioning.periodic import MAX_NOTIFICATIONS
 from tests.e2e.freezing import worker_frozen_mid_reconcile
 from tests.e2e.stack import Customer, Stack
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 Found = TypeVar("Found")
 # The number of periodic tasks that the clock process runs at its first tick.
@@ -269,10 +269,10 @@ def test_killing_the_database_loses_no_accepted_change(
 
 
 def test_flushing_redis_loses_nothing(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
-    cli = stack.machine.binaries.redis / "redis-cli"
     operation = customer.api("POST", f"/clusters/{cluster['id']}/suspend")
     for _ in range(20):
-        subprocess.run([cli, "-s", stack.home.broker_socket, "FLUSHALL"], check=True, capture_output=True)
+        with redis.Redis(unix_socket_path=str(stack.home.broker_socket)) as broker:
+            assert broker.flushall()
         time.sleep(0.1)
     assert customer.wait_for_operation(operation)["state"] == "succeeded"
     customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))

@@ -13,7 +13,7 @@ from embedded.screenshots import PASSWORD, BrowserUser, browser
 from embedded.setup import VENV
 from tests.e2e.page_checks import PageChecker
 
-pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
+pytestmark = [pytest.mark.browser, pytest.mark.engine]
 
 
 @pytest.mark.timeout(900)

@@ -21,7 +21,7 @@ from embedded.http_client import wait_for
 from tests.e2e.engine import is_accepted, is_refused, wait_until_accepted
 from tests.e2e.stack import Customer, Stack, is_alive, restarted_manually
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")

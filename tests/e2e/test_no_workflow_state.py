@@ -43,7 +43,7 @@ from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.stack import Stack
 from tests.e2e.view_requests import ViewRequests
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 PROCESS = Path(examples.order_fulfilment.__file__).with_name("order_fulfilment.bpmn")
 FIRST_JOB = "retrieve-payment"

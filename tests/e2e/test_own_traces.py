@@ -8,7 +8,7 @@ import requests
 from embedded.http_client import wait_for
 from tests.collector import attributes
 
-pytestmark = pytest.mark.stack
+pytestmark = pytest.mark.product
 
 
 def test_a_request_begins_a_trace_of_its_own_that_names_its_route(stack, collector):

@@ -1,6 +1,9 @@
 """The browser walk that makes the pictures of the docs. `make screenshots` stores them."""
 
 from embedded.screenshots import IMAGES_DIR, take_screenshots
+import pytest
+
+pytestmark = pytest.mark.browser
 
 
 def test_the_walk_makes_every_picture_of_the_docs(stack, tmp_path):

@@ -21,7 +21,7 @@ from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_COMMIT, PREVIOUS_REL
 from tests.provisioning.backends.ledger import Ledger, retried
 
 # These also need the repository's history, which a copy of the source lacks.
-pytestmark = [pytest.mark.chaos, pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
 
 BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
 OFFER = f"""

@@ -32,7 +32,7 @@ from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 MORE_MEMORY = """
 from provisioning.models import Size

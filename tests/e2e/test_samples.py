@@ -11,7 +11,7 @@ import pytest
 from console.samples import SAMPLES
 from embedded.setup import VENV
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 # The test environment already has what these need.
 INSTALLED = ("python", "curl")
@@ -53,8 +53,8 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
     install, load, start = shown[f"commands-{sample.slug}"].partition(". ./cluster.env")
     path = f"{tmp_path}/.venv/bin:{VENV}/bin:{os.environ['PATH']}"
     if installs:
-        # Package managers need this machine's settings and caches. With these flags, Go reuses its build of zbctl.
-        shell(install, tmp_path, {**os.environ, "PATH": path, "GOFLAGS": "-trimpath", "CGO_ENABLED": "0"}, 600)
+        # Package managers need this machine's settings and caches.
+        shell(install, tmp_path, {**os.environ, "PATH": path, "CGO_ENABLED": "0"}, 600)
 
     # Clients keep their tokens in the home folder, and Java does not read HOME.
     bare = {"PATH": path, "HOME": str(tmp_path), "JDK_JAVA_OPTIONS": f"-Duser.home={tmp_path}"}

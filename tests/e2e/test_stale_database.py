@@ -20,7 +20,7 @@ from provisioning.backends.local.layout import RegionFolder
 from tests.e2e.stack import Customer, Stack, temporary_machine
 from tests.e2e.traffic import Traffic
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 ORPHANS = "/operator/provisioning/orphan/"
 

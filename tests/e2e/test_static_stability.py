@@ -11,7 +11,7 @@ from embedded.supervision import DATA_SERVERS, PRODUCT
 from tests.e2e.stack import Stack, restarted_manually
 from tests.e2e.traffic import Traffic
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(3600)]
 
 
 def test_no_call_fails_while_the_control_plane_is_down(stack: Stack, request: pytest.FixtureRequest) -> None:

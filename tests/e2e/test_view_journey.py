@@ -12,7 +12,7 @@ from tests.e2e.encrypted_variables import decode_variables
 from tests.e2e.monitor_pages import walk_monitors
 from tests.e2e.page_checks import PageChecker
 
-pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
+pytestmark = [pytest.mark.browser, pytest.mark.engine]
 
 REFRESH = """(id) => {
   const poller = document.getElementById(id);

@@ -23,3 +23,10 @@ def modes_of_parents(path: Path) -> dict[Path, tuple[int, int, int]]:
         for parent in path.parents
         if (info := parent.stat())
     }
+
+
+def write_script(path: Path, script: str) -> Path:
+    """Write a shell script that every user can run."""
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+    return path

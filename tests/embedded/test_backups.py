@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from embedded.supervision import Supervisor
 
-pytestmark = [pytest.mark.stack, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]
 
 ORGANIZATION = "INSERT INTO tenants_organization (id, name) VALUES (gen_random_uuid(), %s)"
 

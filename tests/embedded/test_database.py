@@ -78,7 +78,7 @@ def test_the_database_listens_on_no_network(bench: Testbench) -> None:
 def test_the_user_that_engines_run_as_cannot_sign_in(bench: Testbench) -> None:
     if bench.home.account is None:
         return  # Without root there is one user for everything.
-    psql = str(bench.binaries.postgres / "bin" / "psql")
+    psql = str(bench.binaries.postgres / "psql")
     argv = [psql, database.superuser_address(bench.home), "-c", "SELECT 1"]
     result = subprocess.run(
         argv, cwd=bench.home.postgres, capture_output=True, check=False, text=True, **user_arguments(bench.home.account)
@@ -119,7 +119,7 @@ def test_data_of_another_major_version_is_refused(bench: Testbench) -> None:
     before = version.read_text()
     version.write_text("11\n")
     try:
-        with pytest.raises(SetupError, match="is from PostgreSQL 11, but this release includes"):
+        with pytest.raises(SetupError, match="is from PostgreSQL 11, which this machine lacks"):
             database.initialise(bench.home, bench.binaries)
     finally:
         version.write_text(before)
@@ -139,5 +139,5 @@ def test_psql_ignores_the_machines_own_settings(bench: Testbench, monkeypatch: p
 
 
 def test_client_version_matches_the_server(bench: Testbench) -> None:
-    output = run([bench.binaries.postgres / "bin" / "psql", "--version"], purpose="Reading the psql version")
+    output = run([bench.binaries.postgres / "psql", "--version"], purpose="Reading the psql version")
     assert (bench.home.database_folder / "PG_VERSION").read_text().strip() in output

@@ -21,13 +21,14 @@ from embedded.http_client import UserClient
 from embedded.processes import OsProcess, processes, runs_inside
 from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT
+from embedded.testbench import copy_migrated_database
 from tests.embedded.helpers import modes_of_parents, read_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @dataclass
@@ -80,6 +81,12 @@ def laptop(folder: Path) -> Iterator[Laptop]:
     assert laptop.remaining_processes() == []
 
 
+@pytest.fixture
+def migrated(laptop: Laptop) -> None:
+    """Save the time of the migrations. The demo finds a database without its login, as after a restore."""
+    copy_migrated_database(locate(laptop.variables))
+
+
 def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:
     before = modes_of_parents(laptop.folder / "home")
 
@@ -103,6 +110,8 @@ def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> No
     assert not (laptop.folder / "home").exists()
 
 
+@pytest.mark.product
+@pytest.mark.usefixtures("migrated")
 def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
         read_until(demo, "Serving until")
@@ -134,6 +143,8 @@ def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Lap
         assert former.poll() is not None
 
 
+@pytest.mark.product
+@pytest.mark.usefixtures("migrated")
 def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Laptop) -> None:
     with laptop.command("demo", "--once") as demo:
         read_until(demo, "Create an organization")
@@ -154,6 +165,8 @@ def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Lap
     assert laptop.remaining_processes() == []
 
 
+@pytest.mark.product
+@pytest.mark.usefixtures("migrated")
 def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
         read_until(demo, "Start web, worker, clock and watch")

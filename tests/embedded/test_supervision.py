@@ -73,6 +73,7 @@ def test_program_runs_in_its_folder_and_reports_its_exit_status(supervisor: Supe
     assert [supervisor.exit_status_of(name) for name in ("web", "clock")] == [-1, 0]
 
 
+@pytest.mark.faults
 def test_killed_program_is_restarted(supervisor: Supervisor) -> None:
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])
@@ -81,6 +82,7 @@ def test_killed_program_is_restarted(supervisor: Supervisor) -> None:
     wait_until(lambda: processes_of(supervisor.home).get("web", before) != before)
 
 
+@pytest.mark.faults
 def test_a_killed_program_that_is_stopped_before_its_next_start_stays_stopped(supervisor: Supervisor) -> None:
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])

@@ -26,6 +26,8 @@ from tests.provisioning.conftest import cluster_request, make_clusters, put_on_p
 from tests.provisioning.kills import reconcile_next
 from tests.provisioning.shared_region import FaultPlan, SharedRegion
 
+pytestmark = pytest.mark.faults
+
 TIMEOUT_SECONDS = 120.0
 
 

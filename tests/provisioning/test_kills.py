@@ -47,6 +47,8 @@ from tests.provisioning.kills import (
 from tests.provisioning.rows import put_on_former_engine
 from tests.provisioning.shared_region import SharedRegion
 
+pytestmark = pytest.mark.faults
+
 MAX_RECONCILIATIONS = 60
 # Enough for an action to fail, for the rollback, and to see that nothing else follows.
 EXTRA_RECONCILIATIONS = 10

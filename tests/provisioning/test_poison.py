@@ -24,6 +24,8 @@ from tests.provisioning import shared_region
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.shared_region import FaultPlan, SharedRegion
 
+pytestmark = pytest.mark.faults
+
 TIMEOUT_SECONDS = 120.0
 
 

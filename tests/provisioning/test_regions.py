@@ -398,6 +398,7 @@ def test_unexpected_error_in_one_region_does_not_affect_others(make_region: Regi
     assert berlin.region_record["beat"]
 
 
+@pytest.mark.faults
 def test_slow_region_is_unreachable_and_not_called_again_until_it_responds(make_region: RegionFactory) -> None:
     make_region("berlin")
     may_respond, has_responded = threading.Event(), threading.Event()

@@ -22,6 +22,8 @@ from tests.provisioning import shared_region
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.shared_region import SharedRegion
 
+pytestmark = pytest.mark.faults
+
 TIMEOUT_SECONDS = 120.0
 CLUSTERS = 12
 

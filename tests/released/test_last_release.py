@@ -28,7 +28,7 @@ from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import FormerCluster, former_cluster
 from tests.released import key
 
-pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(600)]
 
 ARCHIVE = Path(__file__).with_name("8a40925.account-data")
 # The demo's cluster in the backup, and its owner.

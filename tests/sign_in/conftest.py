@@ -14,6 +14,11 @@ from config.sign_in import read_sign_in_settings
 from tests.sign_in.identity_provider import IdentityProvider, running_provider
 
 
+def pytest_itemcollected(item):
+    if "provider" in item.fixturenames:
+        item.add_marker("servers")
+
+
 @pytest.fixture
 def database(django_db_setup: None, django_db_blocker: Any) -> Iterator[None]:
     """Allow commits. Rows outlive the test, so each test uses its own addresses."""

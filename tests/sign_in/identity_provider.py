@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import shutil
 import subprocess
@@ -12,7 +11,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
-from tempfile import mkdtemp
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -20,8 +18,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from django.conf import settings
 
-from embedded.home import locate
 from embedded.scratch import free_port
+from engine.tests.npm_tools import BIN, provide_npm_packages
 
 SOURCE = Path(__file__).with_name("provider")
 CLIENT_SECRET = "s3cret+with/odd=characters%41&"
@@ -46,7 +44,7 @@ class IdentityProvider:
 @contextmanager
 def running_provider(folder: Path) -> Iterator[IdentityProvider]:
     """Run the provider on loopback, with its files in `folder`."""
-    (folder / "node_modules").symlink_to(_install() / "node_modules")
+    (folder / "node_modules").symlink_to(provide_npm_packages(SOURCE))
     script = shutil.copy(SOURCE / "server.js", folder / "server.mjs")
     provider = IdentityProvider(
         issuer=f"http://127.0.0.1:{free_port()}",
@@ -62,27 +60,12 @@ def running_provider(folder: Path) -> Iterator[IdentityProvider]:
         "redirect_uris": [f"{url}/accounts/oidc/callback/" for url in (settings.PUBLIC_URL, provider.web_url)],
     }
     options = json.dumps({"issuer": provider.issuer, "tlsIssuer": provider.tls_issuer, "tls": tls, "client": client})
-    with subprocess.Popen(["node", script, options], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+    with subprocess.Popen([BIN / "node", script, options], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
             assert b"ready\n" in process.stdout, "The provider did not start."
             yield provider
         finally:
             process.kill()
-
-
-def _install() -> Path:
-    """Install the locked packages into the cache, once for each lock file."""
-    digest = hashlib.sha256((SOURCE / "package-lock.json").read_bytes()).hexdigest()[:16]
-    folder = locate().cache / "oidc-provider" / digest
-    if not folder.exists():
-        folder.parent.mkdir(parents=True, exist_ok=True)
-        draft = Path(shutil.copytree(SOURCE, mkdtemp(dir=folder.parent), dirs_exist_ok=True))
-        subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=draft, check=True)
-        try:
-            draft.rename(folder)
-        except OSError:  # another worker was first
-            shutil.rmtree(draft)
-    return folder
 
 
 def _self_signed_certificate() -> dict[str, str]:

@@ -39,6 +39,7 @@ def create(tmp_path):
 
 
 @pytest.mark.parametrize("role", ["owner", "app", "system"])
+@pytest.mark.product
 def test_the_first_operator_signs_in_without_any_mail(role, settings):
     address = new_address()
     url = os.environ["FLOWPLANE_DATABASE_URL"].replace("flowplane_app", f"flowplane_{role}")

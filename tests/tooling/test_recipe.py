@@ -9,8 +9,7 @@ import pytest
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
-from testbed.product import find_helm
-from testbed.recipe import GoProgram, Recipe, Wheels, read_recipe
+from testbed.recipe import Recipe, Wheels, read_recipe
 
 FROM = "FROM debian:bookworm-slim"
 PIP = "pip install --no-deps --require-hashes --only-binary :all: --no-compile"
@@ -81,11 +80,3 @@ def test_last_stage_has_only_what_it_inherits_or_copies(tmp_path: Path) -> None:
 def test_unsupported_instruction_is_rejected_with_its_line(tmp_path: Path, line: str, message: str) -> None:
     with pytest.raises(SetupError, match=f"Containerfile:3: .*{re.escape(message)}"):
         read(tmp_path, "ARG OUTSIDE=stages", FROM, line)
-
-
-def test_another_helm_than_the_testbeds_is_rejected(tmp_path: Path) -> None:
-    package = "helm.sh/helm/v4/cmd/helm@v4.0.0"
-    recipe = read(tmp_path, FROM, f'RUN CGO_ENABLED=0 GOBIN=/opt go install -trimpath -ldflags "-s -w" {package}')
-    assert recipe.contents == {recipe.resolve("/opt/helm"): GoProgram(package)}
-    with pytest.raises(SetupError, match=r"v4\.0\.0, but testbed/build\.py has"):
-        find_helm(recipe)

@@ -7,8 +7,10 @@ import statistics
 import subprocess
 import time
 from contextlib import closing, contextmanager, nullcontext
-from importlib.resources import files
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from tests.go_tools import build_go_tool
 
 from benchmark.events.client import ViewClient
 from benchmark.figures import Figure
@@ -74,8 +76,7 @@ def _tracing(node: RunningNode, url: str) -> Iterator[None]:
 @contextmanager
 def _collector() -> Iterator[str]:
     address = f"127.0.0.1:{free_port()}"
-    command = [str(files("rotel") / "rotel-agent"), "start", "--exporter", "blackhole"]
-    command += ["--otlp-http-endpoint", address, "--otlp-grpc-endpoint", "127.0.0.1:0"]
+    command = [str(build_go_tool(Path(__file__).parents[2] / "tests" / "servers" / "otelcol")), address]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
         try:
             yield f"http://{address}"

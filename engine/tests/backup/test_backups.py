@@ -20,6 +20,8 @@ from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 
+pytestmark = pytest.mark.faults
+
 
 def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(node, prefix, tmp_path):
     created = [node.create() for _ in range(20)]

@@ -3,8 +3,11 @@
 import os
 import shutil
 
+import pytest
 from tests.backup.store import back_up, restart
 from tests.node.process import NodeProcess
+
+pytestmark = pytest.mark.product
 
 
 def chain_of(prefix, number):

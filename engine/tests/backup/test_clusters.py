@@ -10,6 +10,8 @@ from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 
+pytestmark = pytest.mark.faults
+
 
 @pytest.mark.timeout(900)
 def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single_node(tmp_path, prefix):

@@ -4,9 +4,12 @@ import shutil
 import subprocess
 import sys
 
+import pytest
 from tests.backup.store import back_up, restart
 from tests.node.process import ROOT
 from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
+
+pytestmark = pytest.mark.faults
 
 
 def upgrade(node):

@@ -13,6 +13,8 @@ from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, finish, not
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer
 from tests.node.process import NodeProcess
 
+pytestmark = pytest.mark.faults
+
 OFTEN = ("--archive-interval", "1")
 # No restore point comes by itself during a test, but for the first.
 RARELY = ("--archive-interval", "1000000000")

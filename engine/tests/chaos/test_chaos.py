@@ -7,6 +7,8 @@ import sys
 import pytest
 from tests.node.process import ROOT
 
+pytestmark = pytest.mark.faults
+
 # They need no root, and everything in them ends with the run. The shell collects the processes that lose their parents.
 NAMESPACES = ["unshare", "--user", "--map-root-user", "--net", "--mount-proc", "--pid", "--fork", "--kill-child"]
 SHELL = ["sh", "-c", 'PATH="$PATH:/usr/sbin"; "$@"; exit $?', "sh"]

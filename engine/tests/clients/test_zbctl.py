@@ -2,31 +2,22 @@
 
 import json
 import subprocess
-from pathlib import Path
 
 import pytest
 from tests.bpmn.build import catch, end, message, process, service_task, start
-from tests.go_tools import build_go_tool
+from tests.npm_tools import provide_zbctl
 
-# The program is compiled first.
-pytestmark = pytest.mark.timeout(700)
-
-MODULE = Path(__file__).with_name("zbctl")
-
-
-@pytest.fixture(scope="module")
-def program():
-    return build_go_tool(MODULE)
+pytestmark = pytest.mark.servers
 
 
 @pytest.fixture
-def zbctl(program, access, tmp_path):
+def zbctl(access, tmp_path):
     """Run the command and return its exit code and what it writes; answers in JSON are read."""
 
     def run(*arguments):
         # Tokens are remembered in the home folder.
         environment = {**access, "HOME": str(tmp_path)}
-        command = [program, *arguments]
+        command = [provide_zbctl(), *arguments]
         done = subprocess.run(
             command, check=False, env=environment, cwd=tmp_path, capture_output=True, text=True, timeout=60
         )

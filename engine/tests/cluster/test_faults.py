@@ -15,7 +15,7 @@ from tests.cluster.nodes import Cluster
 from tests.node.process import suspend
 from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from flowplane_engine.log.last_record import open_last_records
 from flowplane_engine.log.replicated import ReplicatedLog
 from tests.cluster.nodes import Cluster
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
 
 @contextmanager

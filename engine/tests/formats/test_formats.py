@@ -61,6 +61,7 @@ def test_a_single_node_of_format_1_opens_and_stays_in_that_format(tmp_path):
         assert (node.folder / "format").read_text() == "1\n"
 
 
+@pytest.mark.product
 def test_a_cluster_of_format_2_opens(tmp_path):
     unpack(2, tmp_path)
 

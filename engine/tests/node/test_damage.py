@@ -12,6 +12,8 @@ from flowplane_engine.node.layout import FORMAT
 from tests.dmn.build import DISCOUNT
 from tests.node.process import ROOT, run_command
 
+pytestmark = pytest.mark.faults
+
 DAMAGED, NEWER = 6, 5
 
 

@@ -8,6 +8,8 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.process import ROOT, NodeProcess, suspend
 from tests.node.small_disk import MEGABYTE, mounted
 
+pytestmark = pytest.mark.faults
+
 
 @pytest.fixture
 def disk(tmp_path):

@@ -7,6 +7,8 @@ from tests.bpmn.build import start as start_event
 from tests.node.killing import COMMIT_POINTS, SNAPSHOT_POINTS, START_POINTS
 from tests.node.process import NodeProcess
 
+pytestmark = pytest.mark.faults
+
 
 @pytest.fixture
 def trigger(tmp_path):

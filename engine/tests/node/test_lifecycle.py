@@ -60,6 +60,7 @@ def test_a_killed_log_server_is_restarted_transparently(node):
     assert len(keys) == 4
 
 
+@pytest.mark.faults
 def test_acknowledged_records_are_on_disk(node):
     node.deploy()
     (block,) = node.folder.glob("log/jetstream/LOG/streams/*/msgs/*.blk")

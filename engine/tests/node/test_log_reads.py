@@ -3,8 +3,11 @@
 import asyncio
 from contextlib import suppress
 
+import pytest
 from flowplane_engine.log.client import LogClient
 from flowplane_engine.log.server import USER, PrivateLogServer
+
+pytestmark = pytest.mark.faults
 
 RECORDS = [bytes([number]) * 10_000 for number in range(20)]
 

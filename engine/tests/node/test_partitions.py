@@ -32,6 +32,7 @@ def test_a_message_that_is_not_kept_finds_the_instance_that_was_acknowledged_jus
     assert (node.instances_started(), node.status()["healthy_partitions"]) == (12, 3)
 
 
+@pytest.mark.faults
 def test_a_salvaged_partition_gets_the_processes_and_subscriptions_of_the_others_again(node):
     node.deploy(RECEIVE)
     orders = {node.create({"order": key_at(2, skip=skip)}): key_at(2, skip=skip) for skip in range(9)}

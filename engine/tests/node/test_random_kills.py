@@ -16,6 +16,8 @@ from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from tests.bpmn.build import end, process, service_task, start
 
+pytestmark = pytest.mark.faults
+
 # Enough for several snapshots, and cuts of the log, among the kills.
 PADDING = "x" * 1000
 

@@ -10,6 +10,8 @@ from tests.go_tools import build_go_tool
 from tests.rpc.certificates import issue
 from tests.rpc.service import Service
 
+pytestmark = pytest.mark.servers
+
 MODULE = Path(__file__).with_name("h2spec")
 CASES = 146
 

@@ -184,6 +184,7 @@ def test_a_request_that_never_ends_is_refused():
         assert wire.read_response(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
 
 
+@pytest.mark.faults
 def test_an_idle_client_is_disconnected_and_can_reconnect():
     with Service(Limits(idle_seconds=1)) as service:
         with Wire(service.port) as wire:
@@ -194,6 +195,7 @@ def test_an_idle_client_is_disconnected_and_can_reconnect():
                 service.run(asyncio.sleep(2.5))
 
 
+@pytest.mark.faults
 def test_an_unresponsive_client_loses_its_calls():
     with Service(Limits(keepalive_seconds=2)) as service, Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait"))
@@ -203,6 +205,7 @@ def test_an_unresponsive_client_loses_its_calls():
         assert wire.wait_for(frames.PING)
 
 
+@pytest.mark.faults
 def test_a_client_that_waits_for_its_response_stays_connected():
     limits = Limits(request_seconds=2, idle_seconds=2, keepalive_seconds=2)
     with Service(limits) as service, Client(service.port) as client:

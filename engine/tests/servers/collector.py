@@ -4,9 +4,10 @@ import gzip
 import threading
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from importlib.resources import files
+from pathlib import Path
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from tests.go_tools import build_go_tool
 from tests.servers.processes import reserve_port, serving
 
 
@@ -71,9 +72,6 @@ def read_attributes(message):
 @contextmanager
 def running_collector(backend):
     """Yield the URL of a collector that passes what it accepts on to a backend."""
-    with reserve_port() as port, reserve_port() as grpc_port:
-        command = [files("rotel") / "rotel-agent", "start", "--batch-timeout", "50ms"]
-        command += ["--otlp-http-endpoint", f"127.0.0.1:{port}", "--otlp-grpc-endpoint", f"127.0.0.1:{grpc_port}"]
-        command += ["--otlp-exporter-endpoint", backend.url, "--otlp-exporter-protocol", "http"]
-        with serving(command, port):
-            yield f"http://127.0.0.1:{port}"
+    program = build_go_tool(Path(__file__).with_name("otelcol"))
+    with reserve_port() as port, serving([program, f"127.0.0.1:{port}", backend.url], port):
+        yield f"http://127.0.0.1:{port}"

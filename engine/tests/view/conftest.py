@@ -4,6 +4,11 @@ from tests.servers.kafka import running_kafka
 from tests.view.client import ViewClient
 
 
+def pytest_itemcollected(item):
+    if "kafka" in item.fixturenames:
+        item.add_marker("servers")
+
+
 @pytest.fixture
 def node(tmp_path):
     with NodeProcess(tmp_path / "data", "--view", "yes") as node:

@@ -11,6 +11,8 @@ from tests.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient
 from tests.view.receiver import NETWORK, Receiver
 
+pytestmark = pytest.mark.product
+
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", NETWORK
 
 

@@ -20,7 +20,7 @@ from tests.view.opensearch.server import running_opensearch
 from tests.view.receiver import NETWORK, Receiver
 
 # The first run downloads the server.
-pytestmark = pytest.mark.timeout(700)
+pytestmark = [pytest.mark.servers, pytest.mark.timeout(700)]
 
 DAY_SECONDS = 86_400
 

@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from tests.bpmn.build import catch, end, message, process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
@@ -11,6 +12,8 @@ from tests.node.small_disk import mounted
 from tests.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view, has_ended
 from tests.view.events.sending import event, post, send
+
+pytestmark = pytest.mark.faults
 
 CANARY = "canary-7f3a"
 

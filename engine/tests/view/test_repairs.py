@@ -82,6 +82,7 @@ def test_an_instance_is_changed_moved_migrated_and_canceled(client, name):
     assert repair(client, key, type="cancel") == ("skipped", "It has ended.")
 
 
+@pytest.mark.faults
 def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name):
     key = client.start(name, total=1)
     # Instances that do not exist take as long as others, and need not be started.
@@ -94,6 +95,7 @@ def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name)
     assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, 99_000)
 
 
+@pytest.mark.faults
 def test_a_repair_that_got_no_answer_is_not_carried_out_later(node, client, name):
     key = client.start(name)
     client.ask("overview")
@@ -105,6 +107,7 @@ def test_a_repair_that_got_no_answer_is_not_carried_out_later(node, client, name
     assert repair(client, key, type="set_variables", variables={"n": 1}) == ("succeeded", None)
 
 
+@pytest.mark.faults
 def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(client):
     endless = begin(client, {"type": "cancel"}, instances=list(range(2**52, 2**52 + 99_000)))
     result_of(client.request("POST", "rebuild"))

@@ -76,6 +76,7 @@ def wait_until_sent(client, count):
     wait_until(lambda: client.ask("exports")["items"][0]["sent_count"] == count, lambda: client.ask("exports"))
 
 
+@pytest.mark.servers
 def test_caller_engine_and_worker_are_one_trace_in_a_collector(node, client, backend):
     with running_collector(backend) as url:
         node.deploy(GREET)
@@ -90,6 +91,7 @@ def test_caller_engine_and_worker_are_one_trace_in_a_collector(node, client, bac
     assert {service for service, _ in backend.received} == {"shop", "flowplane-engine"}
 
 
+@pytest.mark.servers
 def test_they_are_one_trace_in_zipkin_also_when_sent_twice(node, client, backend):
     with running_zipkin() as zipkin:
         node.deploy(GREET)
@@ -147,6 +149,7 @@ def test_each_way_to_start_and_to_work_has_the_context_only_while_there_is_an_ex
     assert [job.customHeaders for job in node.take_jobs()] == ["{}"]
 
 
+@pytest.mark.faults
 def test_three_nodes_trace_the_same_instances_that_the_view_sends_even_while_it_is_down(tmp_path, backend):
     with Cluster(tmp_path, *OPTIONS) as cluster, ViewClient(cluster.nodes[1].port) as client:
         cluster.deploy()

@@ -10,6 +10,11 @@ from tests.provisioning.conftest import region
 __all__ = ["operator", "region", "site"]
 
 
+def pytest_itemcollected(item):
+    if "stripe_servers" in item.fixturenames:
+        item.add_marker("servers")
+
+
 @pytest.fixture(scope="session")
 def stripe_servers():
     with run_stripe() as server:

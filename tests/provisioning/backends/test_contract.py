@@ -166,7 +166,6 @@ def test_an_engine_outlives_its_starter_is_listed_and_is_fully_deleted(
     assert not with_retries(harness.backend.list_resources, cluster.cluster_id)
 
 
-@pytest.mark.smoke
 def test_only_the_clusters_own_tokens_are_accepted(harness: Harness, shared: DesiredCluster) -> None:
     with client(harness, shared) as engine:
         statuses = {name: engine.probe(token) for name, token in harness.issuer.bad_tokens(shared.audience).items()}
@@ -367,7 +366,6 @@ def test_a_failed_restore_leaves_the_engine_serving(harness: Harness, shared: De
     assert (find_nodes(shared), waiting(harness, shared)) == (nodes, {1, 2})
 
 
-@pytest.mark.smoke
 def test_a_clone_starts_from_its_backup_and_never_empty(harness: Harness, shared: DesiredCluster) -> None:
     with new_cluster(harness, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
         failed = reach(harness, clone, lambda observed: observed.data is TaskState.FAILED)

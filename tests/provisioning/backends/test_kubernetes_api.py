@@ -520,6 +520,7 @@ def test_repair_limit_forgets_clusters_without_a_recent_repair() -> None:
     assert set(limit._times) == {repaired_again, new}
 
 
+@pytest.mark.product
 def test_token_keys_are_compared_for_a_minute_after_a_change_and_every_five_minutes(tmp_path: Path) -> None:
     """Each comparison lists every cluster's copy, which is expensive with thousands of clusters."""
     jwks, now = {"keys": ["a"]}, 0.0
@@ -549,6 +550,7 @@ def test_token_keys_are_published_immediately_and_again_after_a_revert(tmp_path:
             assert [path.split("/")[-3] for path in written] == ["flowplane-system", "fp-1"]
 
 
+@pytest.mark.product
 def test_token_keys_are_compared_until_a_comparison_completes_after_the_first_minute(tmp_path: Path) -> None:
     """A comparison that fails, or that started within the minute, may have missed some writes."""
     jwks = {"keys": ["a"]}

@@ -12,21 +12,25 @@ from multiprocessing import get_context
 import pytest
 
 from common.errors import Permanent, Temporary
+from common.linux import signal_pidfd
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local.record import find_running
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import STOP_GRACE_SECONDS, BackupRef, DesiredData
 
-# The calls through which a stop has side effects.
-EFFECTS = {os.replace, os.pwrite, os.fsync, os.kill, signal.pidfd_send_signal}
+pytestmark = pytest.mark.faults
+
+# The calls through which a stop has side effects, besides `signal_pidfd`.
+EFFECTS = {os.replace, os.pwrite, os.fsync, os.kill}
 
 
 def is_killed_during_stop(harness, cluster, point):
     """Run a stop and kill the worker before or after its n-th side effect. Return False if there are fewer."""
     points, token = count(), harness.next_token()
 
-    def watch(_frame, event, function):
-        if event in {"c_call", "c_return"} and function in EFFECTS and next(points) == point:
+    def watch(frame, event, function):
+        is_signal = event in {"call", "return"} and frame.f_code is signal_pidfd.__code__
+        if (is_signal or (event in {"c_call", "c_return"} and function in EFFECTS)) and next(points) == point:
             os.kill(os.getpid(), signal.SIGKILL)
 
     def stop():

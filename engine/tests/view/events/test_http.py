@@ -121,6 +121,7 @@ def test_no_acknowledged_event_is_lost_by_a_kill_or_a_rebuild(node, client):
     assert client.ask("event-types")["items"][0]["count"] % 5 == 0
 
 
+@pytest.mark.faults
 def test_damage_to_one_file_spares_the_other(node, client):
     client.deploy(ONE_TASK)
     send(client, event(1))
@@ -147,6 +148,7 @@ def damage(folder):
         file.write_bytes(b"damage" * 1000)
 
 
+@pytest.mark.faults
 def test_events_stop_before_the_view_or_the_engine_lack_space(tmp_path):
     with mounted(tmp_path, 192) as disk:
         options, wrapper = ("--view", "yes", "--disk-reserve", "16"), [*disk.enter, "env", "-C", ROOT]
@@ -161,6 +163,7 @@ def test_events_stop_before_the_view_or_the_engine_lack_space(tmp_path):
             assert send(client, event(2)) == (1, 0)
 
 
+@pytest.mark.faults
 def test_the_view_keeps_the_events_within_its_disk(tmp_path):
     options = "--view", "yes", "--view-disk", "2"
     with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:

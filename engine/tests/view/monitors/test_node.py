@@ -2,6 +2,7 @@
 
 import time
 
+import pytest
 from flowplane_engine.view.times import to_datetime
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
@@ -9,6 +10,8 @@ from tests.rest.client import result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import NETWORK, Receiver
+
+pytestmark = pytest.mark.product
 
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", NETWORK
 

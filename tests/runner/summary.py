@@ -1,0 +1,65 @@
+"""What a run prints at its end."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from xml.etree import ElementTree
+
+from embedded.setup import CHECKOUT
+from tests.runner.parts import Part
+
+SHOWN_FILES = 5
+
+
+@dataclass
+class Result:
+    """The outcome of a part, and the seconds that each of its files took."""
+
+    part: Part
+    passed: int = 0
+    failures: list[str] = field(default_factory=list)
+    seconds: Counter[str] = field(default_factory=Counter)
+
+
+def read_result(part: Part, status: int) -> Result:
+    """Read a part's report. A skipped test, a crash and a run without tests all count as failures."""
+    result = Result(part)
+    prefix = "" if part.folder == CHECKOUT else f"{part.folder.name}/"
+    for case in ElementTree.parse(part.report).iter("testcase") if part.report.exists() else ():
+        module = (case.get("classname") or case.get("name", "")).partition(".Test")[0]
+        file = f"{prefix}{module.replace('.', '/')}.py"
+        result.seconds[file] += float(case.get("time", 0))
+        if any(child.tag in ("failure", "error", "skipped") for child in case):
+            result.failures.append(f"{file}::{case.get('name')}")
+        else:
+            result.passed += 1
+    if (status or not result.passed) and not result.failures:
+        result.failures.append(f"the run itself, with exit status {status}")
+    return result
+
+
+def describe_results(results: Sequence[Result]) -> Iterator[str]:
+    """Yield the slowest files, then each part's result."""
+    slowest = sum((result.seconds for result in results), Counter()).most_common(SHOWN_FILES)
+    yield "The slowest files:"
+    yield from (f"{seconds:6.0f} s  {file}" for file, seconds in slowest)
+    yield "Results:"
+    for result in results:
+        suites = ", ".join(suite.name for suite in result.part.suites)
+        yield f"  {result.part.name} ({suites}): {count([result])}"
+        yield from (f"    FAILED {name}" for name in result.failures)
+        if result.failures:
+            yield f"    Its output is above, and in {result.part.log}"
+
+
+def count(results: Sequence[Result]) -> str:
+    return f"{sum(each.passed for each in results)} passed, {sum(len(each.failures) for each in results)} failed"
+
+
+def describe_time(seconds: float, budget_minutes: int) -> str:
+    """Exceeding the budget fails no run, because the machine may be busy."""
+    excess = seconds / 60 - budget_minutes
+    verdict = f"{excess:.1f} OVER" if excess > 0 else "within"
+    return f"The tests took {seconds / 60:.1f} minutes, {verdict} the budget of {budget_minutes} for two idle cores."
