@@ -40,6 +40,13 @@ QUEUE = re.compile(
     r"\tif c\.config\.FailOpen \{\n\t\tqueue\.Flag = expr\.QueueFlagBypass\n\t\}"
 )
 EXPECTED_QUEUES = 2
+# A line of the controller -> what goes before it.
+INSERTIONS = {
+    # Its rules check only what the node forwards, so queue.go.txt adds what the node receives.
+    "if c.config.NetfilterBug1766Fix {\n\t\tc.addDNSRacersWorkaroundRules(": "checkTrafficToNode(nft, table, queue)",
+    # Without the container runtime's plugin, it would crash at the first address that is not a pod's.
+    "podKey := c.nriPlugin.GetPodFromIP(podIP)": "if c.nriPlugin == nil { return nil }",
+}
 # Not every module proxy has the first major version of this library. The second has the same functions.
 QUEUE_LIBRARY = "github.com/florianl/go-nfqueue"
 CNI_FOLDER = Path("/usr/lib/cni")
@@ -178,6 +185,10 @@ def _patch_policies(source: Path) -> None:
     )
     if count != EXPECTED_QUEUES:
         raise SetupError(f"{POLICIES} {version} creates the queue {count} times; expected {EXPECTED_QUEUES}.")
+    for line, insertion in INSERTIONS.items():
+        if text.count(line) != 1:
+            raise SetupError(f"{POLICIES} {version} has {line!r} {text.count(line)} times; expected once.")
+        text = text.replace(line, f"{insertion}\n{line}")
     controller.write_text(text)
     shutil.copy(source / "queue.go.txt", package / "queue.go")
     for file in package.glob("*.go"):
