@@ -19,6 +19,7 @@ _OPERATOR_TARGETS = {
     "seller": "the seller",
     "subscription": "the organization’s subscription",
     "user": "a user",
+    "vatrate": "a VAT rate",
 }
 
 # The subject of each sentence is the event's actor, whom the page shows beside it.

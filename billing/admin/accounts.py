@@ -1,4 +1,4 @@
-"""Operator site pages for the seller, and for organizations' billing details and currencies."""
+"""Operator site pages for the seller, for VAT rates, and for organizations' billing details and currencies."""
 
 from __future__ import annotations
 
@@ -11,9 +11,12 @@ from django.db.models import Model
 from django.http import HttpRequest
 from iso4217 import Currency
 
-from billing.models import BillingAccount, Seller
+from billing.admin.fields import MonthField
+from billing.models import BillingAccount, Seller, VatRate
 from billing.pricing.parties import clean_details, list_countries
 from billing.pricing.periods import Period
+from billing.pricing.tax import is_in_eu
+from billing.selectors.accounts import load_seller
 from billing.services import accounts
 from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
@@ -89,6 +92,41 @@ class SellerAdmin(OperatorAdmin):
     def has_add_permission(self, request: HttpRequest) -> bool:
         """Allow only the first row."""
         return super().has_add_permission(request) and not Seller.objects.exists()
+
+
+class VatRateForm(ChangeForm):
+    """A country's rate from a month on."""
+
+    country = forms.ChoiceField(choices=_list_country_choices, show_hidden_initial=True)
+    month = MonthField(
+        label="From the month of",
+        show_hidden_initial=True,
+        help_text="The month of the usage, such as 2027-01. A draft gets the rate when it becomes final.",
+    )
+
+    class Meta:
+        field_classes = {"percent": PercentField}
+
+    def clean(self) -> None:
+        """Refuse a rate that would have no effect."""
+        super().clean()
+        if self.errors:
+            return
+        country, seller = self.value_of("country"), load_seller()
+        if country == seller.country and seller.tax_percent:
+            self.refuse("country", "The seller’s domestic tax rate applies there. Empty it first, under Seller.")
+        elif country != seller.country and not is_in_eu(country):
+            self.refuse("country", "Flowplane charges tax only in the seller’s country and in the EU.")
+
+
+@admin.register(VatRate)
+class VatRateAdmin(OperatorAdmin):
+    """Rates that replace the built-in ones."""
+
+    list_display = fields = ("country", "month", "percent")
+    ordering = ("country", "-month")
+    form = VatRateForm
+    may_add = may_change = may_delete = True
 
 
 class AccountForm(PartyForm):

@@ -1,12 +1,14 @@
-"""Form fields for currencies, and for amounts that operators type in major units."""
+"""Form fields for currencies and months, and for amounts that operators type in major units."""
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Any
 
 from django import forms
 
 from billing.pricing.money import AMOUNT_LIMIT, format_money, is_currency, parse_money, to_decimal
+from billing.pricing.periods import Period
 from common.errors import InvalidRequest
 
 
@@ -53,3 +55,18 @@ class AmountField(forms.Field):
     def has_changed(self, initial: Any, data: Any) -> bool:
         """Compare amounts, so that `5` and `5.00` are the same."""
         return super().has_changed(initial if self.required else initial or 0, data)
+
+
+class MonthField(forms.Field):
+    """A month such as `2026-11`, held as its first day."""
+
+    def prepare_value(self, value: Any) -> Any:
+        """Return a stored month without its day."""
+        return Period(value) if isinstance(value, date) else value
+
+    def to_python(self, value: Any) -> date:
+        """Return the month's first day."""
+        try:
+            return Period.parse(str(value or "")).month
+        except InvalidRequest as error:
+            raise forms.ValidationError(error.message) from error

@@ -17,6 +17,7 @@ from billing.models.meters import (
 from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
 from billing.models.prices import Coupon, Price, PriceBook, Redemption
+from billing.models.tax import VatRate
 
 __all__ = [
     "Adjustment",
@@ -50,4 +51,5 @@ __all__ = [
     "Subscription",
     "UnannouncedInvoice",
     "UsageSpan",
+    "VatRate",
 ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
@@ -53,18 +54,23 @@ def is_in_eu(country: str) -> bool:
     return bool(eu_vat_rates_data.is_eu_member(country))
 
 
-def choose_tax_rule(seller: Party, buyer: Party) -> TaxRule:
-    """Return how an electronic service between these two is taxed. A buyer without a country counts as domestic."""
+def choose_tax_rule(seller: Party, buyer: Party, rates: Mapping[str, Decimal]) -> TaxRule:
+    """Return how an electronic service between these two is taxed. A buyer without a country counts as domestic.
+
+    `rates` has the standard rates that operators have stated for the month, by country.
+    """
     if not seller.vat_id:
         return TaxRule()
     if buyer.country in ("", seller.country):
-        return _charge(Decimal(seller.tax_percent) if seller.tax_percent else _find_rate(seller.country))
+        return _charge(Decimal(seller.tax_percent) if seller.tax_percent else _find_rate(seller.country, rates))
     if not (is_in_eu(seller.country) and is_in_eu(buyer.country)):
         return TaxRule()
-    return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else _charge(_find_rate(buyer.country))
+    return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else _charge(_find_rate(buyer.country, rates))
 
 
-def _find_rate(country: str) -> Decimal:
+def _find_rate(country: str, rates: Mapping[str, Decimal]) -> Decimal:
+    if country in rates:
+        return rates[country]
     # The data has floats, and only their text is exact.
     return Decimal(str(eu_vat_rates_data.get_standard_rate(country) if is_in_eu(country) else 0))
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from decimal import Decimal
 from uuid import UUID
 
 from django.conf import settings
 from django.db.models.functions import Now
 
-from billing.models import BillingAccount, Seller
+from billing.models import BillingAccount, Seller, VatRate
 from billing.models.accounts import PartyDetails
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party, TaxRule, choose_tax_rule
@@ -36,7 +37,7 @@ def get_account(actor: Actor) -> AccountDetail:
     actor.require(Permission.BILLING_READ)
     row = find_account(actor.organization)
     period = Period.at(database_now())
-    tax = choose_tax_rule(load_seller(), _to_party(row))
+    tax = choose_tax_rule(load_seller(), _to_party(row), load_vat_rates(period))
     return AccountDetail(row, row.currency_in(period), row.currency_in(period.next), tax)
 
 
@@ -59,6 +60,11 @@ def load_seller() -> Party:
         return _INTERNAL_SELLER
     percent = "" if row.tax_percent is None else str(row.tax_percent)
     return _to_party(row, iban=row.iban, legal_notice=row.legal_notice, tax_percent=percent)
+
+
+def load_vat_rates(period: Period) -> dict[str, Decimal]:
+    """Return the rates that operators have stated for a period, by country. One query."""
+    return dict(VatRate.objects.filter(month__lte=period.month).order_by("month").values_list("country", "percent"))
 
 
 def load_buyers(organization_ids: Collection[UUID]) -> dict[UUID, Party]:

@@ -6,6 +6,7 @@ import json
 from collections.abc import Collection, Sequence
 from dataclasses import fields
 from datetime import datetime
+from functools import cache
 from uuid import UUID, uuid5
 
 from django.db import connection
@@ -14,7 +15,7 @@ from billing.enums import ChargeKind, InvoiceKind
 from billing.models import Invoice, InvoiceLine
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party, choose_tax_rule
-from billing.selectors.accounts import load_buyers, load_seller
+from billing.selectors.accounts import load_buyers, load_seller, load_vat_rates
 from billing.selectors.lines import build_lines
 from billing.selectors.statements import MonthlyStatement, compute_statements
 
@@ -54,11 +55,12 @@ def write_drafts(
 
 
 def set_parties_and_tax(drafts: Sequence[Invoice]) -> None:
-    """Copy today's seller and buyers into the drafts, with the tax that follows from them. The caller saves them."""
+    """Copy today's seller and buyers into the drafts, with the tax of each draft's month. The caller saves them."""
     seller, buyers = load_seller(), load_buyers([draft.organization_id for draft in drafts])
+    load_rates = cache(load_vat_rates)
     for draft in drafts:
         buyer = buyers[draft.organization_id]
-        rule = choose_tax_rule(seller, buyer)
+        rule = choose_tax_rule(seller, buyer, load_rates(Period(draft.month)))
         draft.seller, draft.buyer = _to_json(seller), _to_json(buyer)
         draft.tax_category, draft.tax_percent, draft.tax = rule.category, rule.percent, rule.apply(draft.net)
 

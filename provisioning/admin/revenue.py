@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from datetime import date, datetime
+from datetime import datetime
 from typing import Any
 
 from django import forms
@@ -14,7 +14,7 @@ from django.db.models import Field
 from django.http import HttpRequest
 from django.utils.text import capfirst
 
-from billing.admin.fields import AmountField
+from billing.admin.fields import AmountField, MonthField
 from billing.enums import Meter
 from billing.models import RegionCost
 from billing.pricing.descriptions import METER_TITLES, describe_quantity
@@ -23,25 +23,9 @@ from billing.pricing.periods import Period
 from billing.selectors.budgets import list_organizations_over_budget
 from billing.selectors.payments import list_organizations_in_arrears
 from billing.selectors.revenue import NO_REGION, RegionRevenue, compute_cost, find_region_costs, sum_revenue
-from common.errors import InvalidRequest
 from provisioning.models import Region, Size
 from tenants.admin.base import OperatorAdmin
 from tenants.db_time import database_now
-
-
-class MonthField(forms.Field):
-    """A month such as `2026-11`, held as its first day."""
-
-    def prepare_value(self, value: Any) -> Any:
-        """Return a stored month without its day."""
-        return Period(value) if isinstance(value, date) else value
-
-    def to_python(self, value: Any) -> date:
-        """Return the month's first day."""
-        try:
-            return Period.parse(str(value or "")).month
-        except InvalidRequest as error:
-            raise forms.ValidationError(error.message) from error
 
 
 @admin.register(RegionCost)

@@ -4,7 +4,7 @@ import pytest
 from django.db import ProgrammingError, transaction
 from django.urls import reverse
 
-from billing.models import BillingAccount, Seller, Subscription
+from billing.models import BillingAccount, Seller, Subscription, VatRate
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party
 from billing.selectors.accounts import load_buyers, load_currencies, load_seller
@@ -12,8 +12,8 @@ from billing.selectors.statements import compute_statements
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.scoping import scope
-from tests.billing.invoice_rows import adjust
-from tests.billing.rows import make_price_book, make_resource
+from tests.billing.invoice_rows import adjust, make_invoice, make_taxing_seller
+from tests.billing.rows import NOVEMBER, make_price_book, make_resource
 from tests.conftest import web_role
 from tests.operator_site.conftest import operator, site
 from tests.operator_site.pages import initial_form_data
@@ -136,3 +136,33 @@ def test_an_operator_states_one_seller(site):
     stored = {"vat_id": "CHE-107.787.577", "iban": "CH9300762011623852957", "tax_percent": "8.10"}
     assert load_seller() == Party("Fluss AG", country="CH", **stored)
     assert site.get(reverse("admin:billing_seller_add")).status_code == 403
+
+
+def test_an_invoice_has_the_vat_rate_of_its_month_and_keeps_it(acorn, site):
+    make_taxing_seller()
+    BillingAccount.objects.create(organization=acorn, currency="EUR", country="AT")
+    december, january = NOVEMBER.next, NOVEMBER.next.next
+    for country, month, percent in (("AT", january, "22"), ("AT", december, "21,5 %"), ("DE", NOVEMBER, "30")):
+        assert submit(site, "vatrate_add", country=country, month=str(month), percent=percent).status_code == 302
+
+    invoices = [make_invoice(acorn, period) for period in (NOVEMBER, december, january)]
+    assert submit(site, "vatrate_change", VatRate.objects.get(percent=22).pk, percent="23").status_code == 302
+    invoices.append(make_invoice(acorn, january.next))
+
+    for invoice in invoices:
+        invoice.refresh_from_db()
+    assert [str(invoice.tax_rule) for invoice in invoices] == ["VAT 20 %", "VAT 21.5 %", "VAT 22 %", "VAT 23 %"]
+
+
+def test_a_vat_rate_that_is_wrong_or_without_effect_is_refused(site):
+    Seller.objects.create(legal_name="Seller", country="DE", vat_id="DE136695976", tax_percent=19)
+    VatRate.objects.create(country="AT", month=NOVEMBER.month, percent=21)
+    for typed, message in (
+        ({"country": "AT"}, "already exists"),
+        ({"country": "DE"}, "domestic tax rate applies"),
+        ({"country": "US"}, "only in the seller’s country and in the EU"),
+        ({"month": "November"}, "such as 2026-11"),
+        ({"percent": "210"}, "less than or equal to 100"),
+    ):
+        fields = {"country": "FR", "month": str(NOVEMBER), "percent": "21"} | typed
+        assert message in submit(site, "vatrate_add", **fields).text

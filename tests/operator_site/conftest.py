@@ -14,6 +14,7 @@ from billing.models import (
     RegionCost,
     Seller,
     Subscription,
+    VatRate,
 )
 from billing.services.receivables import take_in_invoices
 from provisioning import access, services
@@ -68,6 +69,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     adjust(alice.organization, -500)
     take_in_invoices(now=database_now())
     Payer.objects.create(organization=alice.organization, customer_id="cus_1")
+    VatRate.objects.create(country="FI", month=NOVEMBER.month, percent=26)
     RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
     stale_database.advance_sequence()

@@ -30,7 +30,7 @@ SWISS = Party("Seller", country="CH", vat_id="CHE-107.787.577 MWST", tax_percent
     ],
 )
 def test_the_parties_decide_the_tax(seller, country, vat_id, expected):
-    assert str(choose_tax_rule(seller, Party("Buyer", country=country, vat_id=vat_id))) == expected
+    assert str(choose_tax_rule(seller, Party("Buyer", country=country, vat_id=vat_id), {})) == expected
 
 
 def test_tax_is_rounded_half_away_from_zero():
