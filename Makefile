@@ -10,7 +10,7 @@ endif
 
 PYTHON ?= python3
 BIN := .venv/bin
-SETUP := $(PYTHON) -m embedded.setup
+SETUP := $(PYTHON) -m embedded.setup $(if $(filter command,$(origin PYTHON)),--this-python)
 EMBEDDED := $(BIN)/python -m embedded
 TESTBED := $(BIN)/python -m testbed
 PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
@@ -219,5 +219,5 @@ lock: setup-development lock-programs ## Regenerate the lock files (UPGRADE=1: w
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	PATH="$(CURDIR)/$(BIN):$$PATH" npm install --package-lock-only --ignore-scripts --no-audit --no-fund
 
-lock-programs: setup ## Add what requirements/programs.lock lacks, such as a platform (UPGRADE=1: take the newest versions)
+lock-programs: setup-wheels ## Add what requirements/programs.lock lacks, such as a platform (UPGRADE=1: take the newest versions)
 	$(BIN)/python -m embedded.conda_forge $(if $(UPGRADE),upgrade,lock) requirements/programs.lock

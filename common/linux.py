@@ -8,6 +8,7 @@ from __future__ import annotations
 import ctypes
 import os
 import sys
+from functools import cache
 
 # These numbers are the same on x86-64 and arm64.
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
@@ -30,8 +31,13 @@ def signal_pidfd(descriptor: int, number: int) -> None:
     _call(_PIDFD_SEND_SIGNAL, descriptor, number, 0, 0)
 
 
+@cache
+def _load_c_library() -> ctypes.CDLL:
+    return ctypes.CDLL(None, use_errno=True)
+
+
 def _call(*arguments: int) -> int:
-    result: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, arguments))
+    result: int = _load_c_library().syscall(*map(ctypes.c_long, arguments))
     if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return result

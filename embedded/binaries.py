@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from embedded import conda
 from embedded.engine import provide_engine
+from embedded.processes import command_pool
 from embedded.programs import POSTGRES, RCLONE, REDIS, Requirement, find_on_system, postgres_of, provide_program
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def provide_binaries(cache: Path, postgres: Requirement = POSTGRES) -> Binaries:
     Raises:
         SetupError: one of them cannot be installed.
     """
-    with ThreadPoolExecutor() as pool:
+    with command_pool() as pool:
         servers = pool.map(lambda requirement: provide_program(cache, requirement), (postgres, REDIS, RCLONE))
         engine = provide_engine(cache)
         database, redis, rclone = servers

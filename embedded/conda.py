@@ -65,12 +65,8 @@ def provide_prefix(cache: Path, program: str, lock: Path = LOCK) -> Path:
             with TemporaryDirectory(dir=parent, prefix=UNFINISHED) as scratch:
                 # In a process of its own, because the library's threads would stay, and cannot be interrupted.
                 argv = [sys.executable, "-m", "embedded.conda_forge", "install", str(lock), program, scratch]
-                run([*argv, prefix], purpose=f"Installing {program} from conda-forge", cwd=CHECKOUT, env=_environment())
+                env = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
+                run([*argv, prefix], purpose=f"Installing {program} from conda-forge", cwd=CHECKOUT, env=env)
                 make_world_readable(Path(scratch, "prefix"))
                 Path(scratch, "prefix").rename(prefix)
     return prefix
-
-
-def _environment() -> dict[str, str]:
-    # The child finds this package in its working directory.
-    return {name: value for name, value in os.environ.items() if name != "PYTHONSAFEPATH"}

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -26,6 +27,9 @@ if TYPE_CHECKING:
 SHOWN_LINES = 25
 GRACE_SECONDS = 15.0
 INTERRUPTED = 130
+
+# What `run` is waiting for, in all threads.
+_commands: set[subprocess.Popen[str]] = set()
 
 
 def install_interrupt_handlers() -> None:
@@ -145,6 +149,8 @@ def run(
             except OSError as error:
                 raise SetupError(f"{purpose} failed: {argv[0]} could not be started ({error.strerror}).") from error
             cleanup.enter_context(child)
+            _commands.add(child)
+            cleanup.callback(_commands.remove, child)
             cleanup.enter_context(stop_session_on_error(child))
         output: str = child.communicate()[0]
     if child.returncode != 0:
@@ -152,6 +158,25 @@ def run(
         message = f"{purpose} failed: {Path(argv[0]).name} exited with {child.returncode}. Output:\n{tail}"
         raise ProgramFailed(message, output=tail)
     return output
+
+
+@contextlib.contextmanager
+def command_pool() -> Iterator[ThreadPoolExecutor]:
+    """Yield threads that call `run`. An interrupt reaches only the main thread, which then ends their commands."""
+    pool = ThreadPoolExecutor()
+    try:
+        yield pool
+    except KeyboardInterrupt:
+        waiting = threading.Thread(target=pool.shutdown)
+        waiting.start()
+        while waiting.is_alive():
+            for child in _commands.copy():
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(child.pid, signal.SIGTERM)
+            waiting.join(0.1)
+        raise
+    finally:
+        pool.shutdown()
 
 
 @contextlib.contextmanager

@@ -91,7 +91,10 @@ def provide_program(cache: Path, requirement: Requirement) -> Path:
 def find_on_system(requirement: Requirement) -> Path | None:
     """Return the first installed program that is complete, has a fitting version, and runs as the user who needs it."""
     for program in _list_candidates(requirement):
-        version = read_version(program, requirement)
+        try:
+            version = read_version(program, requirement)
+        except SetupError:
+            continue
         if version >= requirement.oldest and (version[0] == requirement.oldest[0] or not requirement.is_major_fixed):
             return program
     return None
@@ -108,14 +111,9 @@ def _list_candidates(requirement: Requirement) -> Iterator[Path]:
 
 
 def read_version(program: Path, requirement: Requirement) -> tuple[int, ...]:
-    """Return a program's version, or nothing if it does not run."""
+    """Return the version that a program prints, or nothing. Raises `SetupError` if it does not run."""
     account = service_account() if requirement.is_server else None
-    try:
-        output = run(
-            [program, requirement.version_argument], purpose="Reading a version", cwd=Path("/"), account=account
-        )
-    except SetupError:
-        return ()
+    output = run([program, requirement.version_argument], purpose=f"Starting {program}", cwd=Path("/"), account=account)
     found = re.search(r"\d+(\.\d+)+", output)
     return tuple(map(int, found[0].split("."))) if found else ()
 

@@ -86,6 +86,7 @@ class Needs:
 WITH_GO = (*Needs.linked, "go")
 PURPOSES = {
     "embedded": Needs("embedded", ("node",)),
+    "wheels": Needs("embedded", ()),
     "development": Needs(),
     "check": Needs(linked=(*Needs.linked, "actionlint")),
     "product": Needs(tools=PDF_LIBRARIES),
@@ -101,10 +102,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Set up for the demo (`embedded`), for `make test` (`development`), for checks, a test suite or benchmarks."""
     parser = argparse.ArgumentParser(prog="embedded.setup", description=main.__doc__)
     parser.add_argument("purpose", choices=sorted(PURPOSES), nargs="?", default="embedded")
-    purpose = parser.parse_args(argv).purpose
+    parser.add_argument("--this-python", action="store_true", help="replace a .venv that has another Python")
+    arguments = parser.parse_args(argv)
     install_interrupt_handlers()
     try:
-        set_up(purpose)
+        set_up(arguments.purpose, insists_on_python=arguments.this_python)
     except SetupError as error:
         print(f"Setup stopped. {error}", file=sys.stderr)
         return 1
@@ -117,16 +119,17 @@ def main(argv: Sequence[str] | None = None) -> int:
     return 0
 
 
-def set_up(purpose: str) -> None:
+def set_up(purpose: str, *, insists_on_python: bool = False) -> None:
     """Install everything that `purpose` needs. Only one setup runs at a time per checkout."""
     needs = PURPOSES[purpose]
     with file_lock(CHECKOUT / "requirements"):
         python = find_python()
         provide_tools(needs.tools, python)
-        provide_virtual_environment(python)
+        provide_virtual_environment(python, insists=insists_on_python)
         install_requirements(needs.lock)
         link_tools(needs.linked)
-        install_front_end()
+        if "node" in needs.linked:
+            install_front_end()
         compile_sources()
         # The demo lacks only its PDFs without these, so nobody else is asked to install them.
         if purpose == "embedded" and can_install_packages():
@@ -197,10 +200,10 @@ def install_packages(packages: Sequence[str]) -> None:
     run(argv, purpose=f"Installing {' '.join(packages)}", env=env)
 
 
-def provide_virtual_environment(python: Path) -> None:
-    """Create .venv, or recreate it if it is incomplete or uses an unsupported Python."""
+def provide_virtual_environment(python: Path, *, insists: bool) -> None:
+    """Create .venv, or recreate it if it is incomplete or has an unsupported Python, or with `insists` another one."""
     interpreter = VENV / "bin" / "python"
-    if (VENV / "bin" / "pip").exists() and is_supported(interpreter):
+    if (VENV / "bin" / "pip").exists() and is_supported(interpreter) and (not insists or interpreter.samefile(python)):
         return
     print(f"Creating {VENV}", file=sys.stderr)
     run([python, "-m", "venv", "--clear", VENV], purpose="Creating the virtual environment", cwd=CHECKOUT)
@@ -224,28 +227,25 @@ def install_requirements(name: str) -> None:
 
 def link_tools(names: Sequence[str]) -> None:
     """Link the system's programs of these names into the virtual environment, or else conda-forge's."""
-    links = (VENV / "bin" / name for name in names)
-    if missing := [link.name for link in links if not (link.is_symlink() and link.exists())]:
-        purpose = f"Providing {', '.join(missing)}"
-        run([VENV / "bin" / "python", "-m", "embedded.programs", *missing], purpose=purpose, cwd=CHECKOUT)
-
-
-def install_npm_packages(folder: Path) -> None:
-    """Install exactly what the folder's package-lock.json names. No install script runs."""
-    argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
-    path = os.pathsep.join([str(VENV / "bin"), *os.get_exec_path()])
-    run(argv, purpose="Installing packages from npm", cwd=folder, env={**os.environ, "PATH": path})
+    lock = CHECKOUT / "requirements" / "programs.lock"
+    for name in names:
+        stamp = VENV / f".linked-{name}"
+        if not (is_current(stamp, lock) and (VENV / "bin" / name).exists()):
+            run([VENV / "bin" / "python", "-m", "embedded.programs", name], purpose=f"Providing {name}", cwd=CHECKOUT)
+            write_atomically(stamp, digest(lock.read_bytes()))
 
 
 def install_front_end() -> None:
-    """Install exactly the locked front-end files."""
+    """Install exactly the locked front-end files. No install script runs."""
     lock = CHECKOUT / "package-lock.json"
     modules = CHECKOUT / "node_modules"
     stamp = modules / ".installed"
     if is_current(stamp, lock):
         return
     print("Installing the console's front-end files", file=sys.stderr)
-    install_npm_packages(CHECKOUT)
+    argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
+    path = os.pathsep.join([str(VENV / "bin"), *os.get_exec_path()])
+    run(argv, purpose="Installing packages from npm", cwd=CHECKOUT, env={**os.environ, "PATH": path})
     write_atomically(stamp, digest(lock.read_bytes()))
 
 

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 USAGE_ERROR = 2
 INTERRUPTED = 130
+NEED_LINUX = {"demo", "engine", "web", "worker", "clock", "watch"}
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -23,11 +24,12 @@ def main(argv: Sequence[str] | None = None) -> int:
     sys.path.insert(0, str(ROOT))
     from common.linux import require_linux
 
-    # On macOS, commands such as `export` work. Those that start servers check for themselves.
-    if os.name != "posix":
+    arguments = list(sys.argv[1:] if argv is None else argv)
+    # On macOS, commands such as `export` and `archive` work.
+    if os.name != "posix" or NEED_LINUX & {*arguments[:1]}:
         require_linux()
     try:
-        status = _dispatch(list(sys.argv[1:] if argv is None else argv))
+        status = _dispatch(arguments)
         sys.stdout.flush()
     except CommandFailed as error:
         print(error, file=sys.stderr)

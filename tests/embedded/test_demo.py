@@ -87,7 +87,17 @@ def migrated(laptop: Laptop) -> None:
     copy_migrated_database(locate(laptop.variables))
 
 
-def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:
+@pytest.mark.usefixtures("migrated")
+def test_demo_runs_from_sign_up_to_fulfilled_orders(laptop: Laptop) -> None:
+    status, output = laptop.finish("demo", "--once")
+    assert status == 0, output
+    assert "Sign up" in output
+    assert "orders fulfilled" in output
+    assert laptop.remaining_processes() == []
+
+
+@pytest.mark.product
+def test_demo_migrates_a_new_database_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:
     before = modes_of_parents(laptop.folder / "home")
 
     status, first = laptop.finish("demo", "--once")

@@ -5,7 +5,9 @@ from dataclasses import replace
 import pytest
 
 from embedded import binaries, conda, programs
+from embedded.errors import SetupError
 from embedded.home import locate
+from embedded.processes import run
 from embedded.programs import POSTGRES, RCLONE, REDIS, TOOLS, find_on_system, provide_program, read_version
 from tests.embedded.helpers import write_script
 
@@ -68,3 +70,21 @@ def test_every_program_is_locked_by_hash_and_without_an_address():
 def test_the_locked_tools_run(name):
     program = conda.provide_prefix(locate().cache, TOOLS[name].locked_as) / "bin" / name
     assert read_version(program, TOOLS[name]) >= TOOLS[name].oldest
+
+
+def test_a_broken_program_is_passed_over_and_says_why_when_asked(install):
+    (program,) = install("libssl.so.3: cannot open shared object file'; exit '127", "valkey-server")
+    assert find_on_system(REDIS) != program
+    with pytest.raises(SetupError, match="libssl"):
+        read_version(program, REDIS)
+
+
+@pytest.mark.timeout(60)
+def test_an_interrupt_ends_the_downloads(monkeypatch, tmp_path):
+    def interrupt(cache):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(binaries, "provide_program", lambda *_: run(["sleep", "100"], purpose="Downloading"))
+    monkeypatch.setattr(binaries, "provide_engine", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        binaries.provide_binaries(tmp_path)
