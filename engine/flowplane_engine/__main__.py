@@ -23,6 +23,9 @@ def main() -> None:
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
     # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)
+    if not settings.salvage:
+        # A container's first process ignores a signal that it has no handler for, and a restore may take a while.
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     try:
         _choose_log_server(settings.log_server_program)
         folder = DataFolder(settings.data, settings.layout)
@@ -44,8 +47,6 @@ def _choose_log_server(program: str) -> None:
 
 
 def _serve(settings: Settings, folder: DataFolder) -> None:
-    # A container's first process ignores a signal that it has no handler for, and a restore may take a while.
-    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     open_data(folder, settings)
     server = _start_log_server(folder) if settings.cluster is None else None
     # These imports take as long as the log server's startup, so run both in parallel.

@@ -44,4 +44,4 @@ def test_the_backups_init_container_copies_programs_that_run_elsewhere(tmp_path:
     for program in (tools.dump, tools.restore):
         trace = subprocess.run([program, "-V"], env={"LD_DEBUG": "libs"}, capture_output=True, text=True, check=True)
         loaded = re.findall(r"calling init: (\S+)", trace.stderr.rpartition("initialize program: /bin/sh")[2])
-        assert {Path(library).parent for library in loaded} == {tmp_path / "lib"}
+        assert {Path(library).parent.resolve() for library in loaded} == {tmp_path / "lib"}

@@ -179,6 +179,13 @@ def test_network_list_is_parsed():
         environment(PROXIES="nginx").networks("PROXIES")
 
 
+def test_a_program_is_the_absolute_path_of_an_executable_file() -> None:
+    assert (environment(SERVER="/bin/sh").program("SERVER"), environment().program("SERVER")) == ("/bin/sh", "")
+    for wrong in ("sh", "/bin", "/etc/passwd", "/missing"):
+        with pytest.raises(ImproperlyConfigured, match="must be the absolute path of an executable file"):
+            environment(SERVER=wrong).program("SERVER")
+
+
 def test_master_keys_are_fernet_keys() -> None:
     keys = (Fernet.generate_key().decode(), Fernet.generate_key().decode())
     assert environment(KEYS=f"{keys[0]}, {keys[1]}").fernet_keys("KEYS") == keys

@@ -1,7 +1,8 @@
 """The browser walk that makes the pictures of the docs. `make screenshots` stores them."""
 
-from embedded.screenshots import IMAGES_DIR, take_screenshots
 import pytest
+
+from embedded.screenshots import IMAGES_DIR, take_screenshots
 
 pytestmark = pytest.mark.browser
 

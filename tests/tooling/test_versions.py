@@ -48,7 +48,7 @@ def test_image_is_labelled_and_tagged_with_its_version(containerfile: Path, vers
 
 
 def test_changelog_starts_with_this_version() -> None:
-    versions = find_all(r"^## (.+)", "CHANGELOG.md")
+    versions = find_all(r"^## (?!Unreleased$)(.+)", "CHANGELOG.md")
     assert versions[0] == __version__
     assert versions == sorted(set(versions), key=lambda version: [*map(int, version.split("."))], reverse=True)
 

@@ -117,6 +117,12 @@ def test_only_a_release_with_the_view_leaves_memory_and_disk_for_it(harness, run
     assert (settings["FLOWPLANE_ENGINE_MEMORY_LIMIT"], settings.get("FLOWPLANE_ENGINE_VIEW_DISK")) == expected
 
 
+def test_nodes_get_the_operators_log_server(harness, running):
+    folder, region = harness.folder(running), replace(harness.settings, log_server_program="/opt/nats-server")
+    values = build_environment(running, folder, 0, read_ports(folder.ports), region)
+    assert values["FLOWPLANE_ENGINE_LOG_SERVER_PROGRAM"] == "/opt/nats-server"
+
+
 def test_only_a_release_with_the_view_gets_the_private_networks(harness, running):
     def find_networks(version, *networks):
         desired, folder = replace(running, release=DesiredRelease(version)), harness.folder(running)

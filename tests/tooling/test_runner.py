@@ -1,0 +1,52 @@
+"""The suites share out all tests, and the summary hides no failure."""
+
+import subprocess
+from itertools import combinations
+
+import pytest
+
+from tests.runner.__main__ import without_heavy_tools
+from tests.runner.parts import PYTEST, Part, run_parts
+from tests.runner.suites import FURTHER, QUICK, SUITES, select
+from tests.runner.summary import count, describe_results, describe_time, read_result
+
+
+def test_every_test_is_in_exactly_one_suite_or_marked_chaos():
+    names = ["chaos", *(suite.name for suite in FURTHER)]
+    for markers in (chosen for size in range(4) for chosen in combinations(names, size)):
+        selecting = [suite for suite in SUITES if eval(select([suite]), {name: name in markers for name in names})]
+        assert len(selecting) == ("chaos" not in markers)
+        assert (selecting == [QUICK]) == (not markers)
+
+
+@pytest.mark.parametrize(
+    ("source", "counted", "named"),
+    [
+        ("def test_a(): pass", "1 passed, 0 failed", "sample (quick): 1 passed"),
+        ("def test_a(): pass\ndef test_b(): assert 0", "1 passed, 1 failed", "test_it.py::test_b"),
+        ("import pytest\ndef test_a(): pytest.skip()", "0 passed, 1 failed", "test_it.py::test_a"),
+        ("import os\ndef test_a(): os._exit(0)", "0 passed, 1 failed", "FAILED the run itself"),
+    ],
+    ids=["passed", "failed", "skipped", "crashed"],
+)
+def test_the_summary_of_a_real_run(tmp_path, monkeypatch, source, counted, named):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    (tmp_path / "test_it.py").write_text(source)
+    part = Part("sample", [QUICK], PYTEST, tmp_path, tmp_path)
+
+    results = [read_result(part, *run_parts([part]))]
+
+    assert count(results) == counted
+    assert named in "\n".join(describe_results(results))
+
+
+def test_the_summary_says_by_how_much_a_budget_is_missed():
+    assert "4.0 minutes, within" in describe_time(240, 5)
+    assert "1.5 OVER" in describe_time(390, 5)
+
+
+def test_a_quick_test_cannot_use_a_heavy_tool():
+    with without_heavy_tools():
+        ended = subprocess.run(["go", "version"], capture_output=True, text=True, check=False)
+    assert (ended.returncode, "marker of a suite" in ended.stderr) == (1, True)
