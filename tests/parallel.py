@@ -14,6 +14,7 @@ FIRST = (
     "tests/embedded/test_demo.py",
     "tests/command/test_wheel.py",
     "tests/provisioning/test_kills.py",
+    "tests/provisioning/backends/test_contract.py",
     "tests/released/",
     "tests/e2e/",
     "tests/embedded/test_backups.py",

@@ -30,7 +30,7 @@ from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
 __all__ = ["view_engine"]
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 # POST routes that record no event, with the reason.
 WITHOUT_EVENT = {

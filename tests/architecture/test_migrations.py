@@ -31,7 +31,7 @@ from provisioning.models import Cluster
 from tests.architecture.migration_rules import BASELINE, EXCLUDED_CHECKS, PROJECT_APPS, RULES, Analyser, lint_migration
 from tests.architecture.migration_sql import statements
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 @pytest.fixture

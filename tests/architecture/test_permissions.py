@@ -18,7 +18,7 @@ from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.factories import Person, make_person
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 TABLE = Path(__file__).with_name("permissions.txt")
 

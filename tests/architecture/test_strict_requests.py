@@ -48,12 +48,14 @@ def assert_rejected(api, alice):
     return check
 
 
+@pytest.mark.product
 def test_an_undocumented_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in {"dryRun", "dry_run", "format"} - known.keys():
             assert_rejected(name, method, f"{address}?{name}=true")
 
 
+@pytest.mark.product
 def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in (name for name, location in known.items() if location == "query"):

@@ -82,6 +82,7 @@ def test_standard_tools_can_unpack_the_file(tmp_path: Path, intact: bytes) -> No
     assert (tmp_path / "secrets/secret_key").read_bytes() == SECRETS["secret_key"]
 
 
+@pytest.mark.product
 def test_memory_does_not_grow_with_the_dump(tmp_path: Path) -> None:
     script = (
         "import resource\n"

@@ -20,7 +20,7 @@ from tests.views import ORDER_MODEL, ORDER_MODEL_BODY, view_engine
 
 __all__ = ["view_engine"]
 
-pytestmark = pytest.mark.engine
+pytestmark = [pytest.mark.product, pytest.mark.engine]
 
 MARKUP = "<script>alert(1)</script>"
 USUAL = ("shop:order.placed", "bank:order.paid", "shop:order.shipped")

@@ -32,6 +32,8 @@ from tests.factories import Person, make_membership, make_organization, make_per
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_healthy
 
+pytestmark = pytest.mark.product
+
 START = timezone.now().replace(second=0, microsecond=0) - timedelta(hours=6)
 COPY = {"name": "copy", "stage": "dev", "region": REGION, "plan_type": "small", "release": f"stable/{CURRENT_RELEASE}"}
 

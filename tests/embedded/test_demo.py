@@ -195,6 +195,7 @@ def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop)
     assert (laptop.folder / "home").exists()
 
 
+@pytest.mark.product
 def test_port_in_use_prevents_startup_with_a_message_and_leaves_no_process(laptop: Laptop) -> None:
     with socket.create_server(("127.0.0.1", int(laptop.variables["FLOWPLANE_WEB_PORT"]))):
         status, output = laptop.finish("demo", "--once")

@@ -20,6 +20,8 @@ from tests.embedded.conftest import wait_until
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+pytestmark = pytest.mark.product
+
 SLEEP = [sys.executable, "-c", "import time; time.sleep(300)"]
 # Creates its file once the signal handler is installed.
 EXITS_ON_SIGTERM = (

@@ -66,6 +66,7 @@ def test_run_covers_fulfilment_refusal_retry_and_reminder(node, tmp_path):
     assert summary == {"orders": 4, "fulfilled": 3, "refused": 1, "payment_retried": 1, "warehouse_reminded": 1}
 
 
+@pytest.mark.faults
 def test_waiting_order_survives_an_engine_kill(node, tmp_path):
     address, process = node()
     run_example(address, tmp_path / "shop", "leave-waiting", "order-1")

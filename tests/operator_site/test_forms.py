@@ -11,7 +11,7 @@ from provisioning.models import Region
 from tests.factories import sign_in_with_factor
 from tests.operator_site.pages import page
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 class Forms(HTMLParser):

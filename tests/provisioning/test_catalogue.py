@@ -81,6 +81,7 @@ def test_the_former_engines_sizes_come_back_unchanged() -> None:
 @pytest.mark.parametrize(
     ("earlier", "size"), [("1.0.0", "small"), *((release.version, "resilient") for release in RELEASES[1:-1])]
 )
+@pytest.mark.product
 def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, region, earlier, size) -> None:
     Release.objects.filter(pk=earlier).update(is_offered=True)
     for channel in Channel.objects.all():

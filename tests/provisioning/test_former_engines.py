@@ -28,7 +28,7 @@ from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import migrate_catalogue
 from tests.provisioning.rows import make_backup, make_healthy, put_on_former_engine
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 LOCATION = "Volume data-broker-0"
 RUNNING, STOPPED = FormerEngine(True, (LOCATION,)), FormerEngine(False, (LOCATION,))

@@ -22,6 +22,8 @@ from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.shared_region import SharedRegion
 
+pytestmark = pytest.mark.faults
+
 
 @pytest.fixture
 def as_system(committed: Person, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:

@@ -16,7 +16,7 @@ from tests.provisioning.helpers import (
     reconcile_until_idle,
 )
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.faults, pytest.mark.django_db]
 
 LOST, UNAVAILABLE = NodeStatus.LOG_LOST_RECORDS, NodeStatus.LOG_UNAVAILABLE
 FAULTS = {

@@ -97,6 +97,7 @@ def processed_ids(log: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.faults
 def test_duplicated_reordered_and_late_messages_take_effect_once(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path, seed: int
 ) -> None:
@@ -129,6 +130,7 @@ def test_an_operation_completes_without_a_clock_process(
         assert region.verbs() == ["prepare", "start"]
 
 
+@pytest.mark.faults
 def test_a_message_may_name_an_unknown_cluster(
     committed: Person, shared: SharedRegion, worker: Callable[[], None]
 ) -> None:
@@ -140,6 +142,7 @@ def test_a_message_may_name_an_unknown_cluster(
     wait_until(lambda: not open_operations(committed).exists())
 
 
+@pytest.mark.faults
 def test_a_worker_recovers_from_broken_connections(
     committed: Person, shared: SharedRegion, worker: Callable[[], None]
 ) -> None:
@@ -166,6 +169,7 @@ class Bomb:
         return Path.touch, (self.file,)
 
 
+@pytest.mark.faults
 def test_a_pickle_is_rejected_unread_and_the_next_message_is_processed(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path
 ) -> None:

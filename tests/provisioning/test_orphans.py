@@ -26,7 +26,7 @@ from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import OPERATOR, latest_operation, make_due, reconcile_now, reconcile_until_idle
 
-pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
+pytestmark = [pytest.mark.faults, pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from tests.provisioning.protocol import (
     may_never_converge,
 )
 
+pytestmark = pytest.mark.faults
+
 RULES = Rules()
 THREE = (Worker(),) * 3
 

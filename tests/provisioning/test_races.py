@@ -19,7 +19,7 @@ from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import race
 from tests.provisioning.shared_region import SharedRegion
 
-pytestmark = pytest.mark.usefixtures("long_connect_timeout")
+pytestmark = [pytest.mark.faults, pytest.mark.usefixtures("long_connect_timeout")]
 
 CONCURRENCY = 100
 

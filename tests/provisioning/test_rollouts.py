@@ -33,7 +33,7 @@ from tests.provisioning.helpers import (
     reloaded,
 )
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 @pytest.fixture

@@ -33,6 +33,8 @@ from tests.provisioning.helpers import OPERATOR, create_backup, create_healthy, 
 from tests.provisioning.rows import make_backup
 from tests.provisioning.versioned_store import versioned_store
 
+pytestmark = pytest.mark.product
+
 
 def days_ago(days: float) -> datetime:
     return datetime.now(UTC).replace(microsecond=0) - timedelta(days=days)

@@ -16,7 +16,7 @@ from pathlib import Path
 from embedded.environment import TEST_KUBECONFIG
 from embedded.processes import ignore_interrupts
 from embedded.setup import CHECKOUT
-from tests.runner.suites import KUBERNETES, QUICK, Suite, select
+from tests.runner.suites import KUBERNETES, Suite, select
 
 PYTEST = (sys.executable, "-m", "pytest")
 ON_BENCH = (sys.executable, "-m", "embedded", "bench", "--")
@@ -49,7 +49,7 @@ def plan_parts(suites: Sequence[Suite]) -> list[Part]:
     # Many tests wait for processes, so there are more workers than cores.
     cores = min(len(os.sched_getaffinity(0)), 8)
     if local := [suite for suite in suites if suite is not KUBERNETES]:
-        workers = os.environ.get("WORKERS") or (cores if local == [QUICK] else cores + 1)
+        workers = os.environ.get("WORKERS") or cores + 1
         parts.append(Part("control plane", local, (*ON_BENCH, *PYTEST, f"-n{workers}")))
     if of_engine := [suite for suite in local if suite.name != "browser"]:
         parts.append(Part("engine", of_engine, (*PYTEST, f"-n{cores}"), CHECKOUT / "engine"))

@@ -29,7 +29,7 @@ QUICK = Suite("quick", "every test without a suite's marker")
 KUBERNETES = Suite("kubernetes", "charts and engines in pods; needs root", (README, *PURE_ENGINE))
 # A test with several markers belongs to the last of them.
 FURTHER = (
-    Suite("product", "longer journeys through the whole product, its wheel and its commands"),
+    Suite("product", "longer journeys, the wheel, and every route and generated case"),
     Suite("faults", "kills, damage and outages of nodes, clusters and workers", (README,)),
     Suite("servers", "Kafka, OpenSearch, Stripe and other outside servers and tools", (README,)),
     Suite("browser", "the console in Chromium", (README,)),

@@ -58,6 +58,7 @@ def test_the_first_operator_signs_in_without_any_mail(role, settings):
     assert not committed(OutgoingMail.objects.filter(address=address).exists)
 
 
+@pytest.mark.product
 def test_a_terminal_is_asked_twice_without_an_echo():
     address, (terminal, device) = new_address(), pty.openpty()
     with subprocess.Popen([*COMMAND, address], stdin=device, stdout=device, stderr=device, start_new_session=True):

@@ -52,6 +52,7 @@ def test_a_missing_or_failing_decision_is_an_incident_that_can_be_resolved():
     assert scenario.complete("pay")["percent"] == 10
 
 
+@pytest.mark.product
 def test_many_evaluations_of_a_large_table_let_other_commands_in_between():
     rules = [[str(number), "1"] for number in range(2000)]
     again = [decision_task(f"rate-{number}", "large") for number in range(100)]

@@ -23,6 +23,7 @@ from tests.bpmn.build import (
     timer,
 )
 from tests.core.partitions import Partitions, key_at
+from tests.seeds import seeds
 
 RECEIVE = process(start(), receive_task("pay", message("paid", "=order")), service_task("send"), end())
 WAIT_FOR_SIGNAL = process(start(), catch("wait", signal("go")), service_task("send"), end())
@@ -246,7 +247,7 @@ def deliver_the_rest(cluster, orders, messages):
     return sorted(variables["number"] for _, variables in cluster.jobs("send"))
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", seeds(30))
 def test_every_message_arrives_once_whatever_is_delayed_repeated_or_lost(seed):
     cluster = Partitions(RECEIVE)
 
@@ -255,7 +256,7 @@ def test_every_message_arrives_once_whatever_is_delayed_repeated_or_lost(seed):
     assert deliver_the_rest(cluster, orders, len(numbers)) == numbers
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", seeds(30))
 def test_logs_that_were_read_at_different_times_are_restored_to_a_state_that_fits_together(seed):
     cluster, random, records = Partitions(RECEIVE), Random(seed), {}
     orders, acknowledged = play(cluster, random, 60)

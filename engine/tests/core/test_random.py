@@ -16,8 +16,9 @@ from flowplane_engine.core.instances import (
 from tests.core.disturbances import disturb, find_ad_hoc_subprocesses
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
+from tests.seeds import seeds
 
-SEEDS = range(int(os.environ.get("RANDOM_MODELS", "100")))
+SEEDS = seeds(int(os.environ.get("RANDOM_MODELS", "100")))
 
 
 def start_scenario(model):

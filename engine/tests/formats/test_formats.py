@@ -86,6 +86,7 @@ def test_a_single_node_of_format_4_opens(tmp_path):
         assert_questions_finish(node)
 
 
+@pytest.mark.product
 def test_the_first_decision_raises_the_format_on_every_node(tmp_path):
     with Cluster(tmp_path) as cluster:
         assert {node.status()["format"] for node in cluster.nodes.values()} == {2}

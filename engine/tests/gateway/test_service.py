@@ -112,6 +112,7 @@ def test_a_job_stream_gets_its_last_job_and_then_the_shutdown_error(harness):
         next(stream)
 
 
+@pytest.mark.product
 def test_a_response_full_of_small_jobs_can_be_received(harness):
     harness.deploy(process(start(), service_task("pay"), end()))
 

@@ -7,6 +7,8 @@ import pytest
 from tests.bpmn.build import catch, end, process, script_task, service_task, start, timer
 from tests.node.process import NodeProcess
 
+pytestmark = pytest.mark.faults
+
 HOUR, YEAR = 3600, 365 * 24 * 3600
 # The node's two clocks are off by the seconds in a file.
 PROGRAM = """

@@ -9,6 +9,8 @@ from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.server import PrivateLogServer
 from tests.bpmn.build import catch, end, process, service_task, start, timer
 
+pytestmark = pytest.mark.faults
+
 DEFECT = """
 from flowplane_engine.core.state import State
 create_job = State._create_job

@@ -6,6 +6,8 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, process, service_task, signal, start, throw
 from tests.node.process import NodeProcess
 
+pytestmark = pytest.mark.faults
+
 
 @pytest.fixture
 def node(tmp_path):

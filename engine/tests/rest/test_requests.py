@@ -144,6 +144,7 @@ def test_a_worker_that_leaves_its_poll_takes_no_job(rest, harness):
     assert len(rest.take_jobs("pay")) == 1
 
 
+@pytest.mark.product
 def test_no_json_makes_a_route_fail_unexpectedly(rest):
     names = st.sampled_from(
         [

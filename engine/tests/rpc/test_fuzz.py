@@ -18,6 +18,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from hpack import Encoder
 from tests.rpc.service import Client, Service
 from tests.rpc.wire import pack_message
+from tests.seeds import seeds
 
 CLIENTS = 150
 METHODS = ["Echo", "Wait", "Count", "Flood", "Refuse", "Missing"]
@@ -114,7 +115,7 @@ def send_fuzz(port, number):
                 pass
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", seeds(12))
 def test_whatever_clients_send_the_server_continues(seed, caplog):
     with Service() as service, Client(service.port) as client:
         for number in range(seed * CLIENTS, (seed + 1) * CLIENTS):

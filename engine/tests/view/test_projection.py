@@ -10,6 +10,7 @@ from flowplane_engine.view.store.projection import OtherLog
 from tests.bpmn.build import end, process, service_task, start
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
+from tests.seeds import seeds
 from tests.view.scenario import ViewScenario
 
 
@@ -46,7 +47,7 @@ def read_view(database):
     return tables | {"variables": {(*row[:2], json.dumps(json.loads(row[2]))) for row in tables["variables"]}}
 
 
-@pytest.mark.parametrize("seed", range(100))
+@pytest.mark.parametrize("seed", seeds(100))
 def test_the_tables_follow_the_engine_also_across_gaps_in_the_log(seed):
     random = Random(seed)
     scenario = ViewScenario(CALLED, RandomModel(random, ALL_RULES).draw(random.randint(1, 3)))

@@ -43,6 +43,7 @@ def places(client, key):
     return [token["element_id"] for token in client.ask(f"instances/{key}")["tokens"]]
 
 
+@pytest.mark.product
 def test_a_retry_fails_if_the_incident_comes_back_and_succeeds_with_the_variable(client, name):
     key = client.start(name)
     state, message = repair(client, key, type="retry")

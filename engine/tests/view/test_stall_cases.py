@@ -7,6 +7,8 @@ from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import MessageCorrelated, MessagePublished
 from flowplane_engine.core.instances import Incident, Job, Timer
 
+pytestmark = pytest.mark.product
+
 
 @pytest.fixture(scope="module")
 def cases():

@@ -1,5 +1,6 @@
 """Each kind of silent stall comes with its reason, and goes when its cause does."""
 
+import pytest
 from benchmark.stall_cases import FAMILIES
 from benchmark.view.stalls import TUNING_SEEDS, judge
 from flowplane_engine.view.stalls.own_lag import find_own_lag
@@ -21,6 +22,7 @@ def run_for_a_while(scenario, count=30):
     scenario.see_worker("pay", seconds=count * 60)
 
 
+@pytest.mark.product
 def test_generated_cases_are_judged_right():
     score = judge(range(TUNING_SEEDS.stop, TUNING_SEEDS.stop + 2 * len(FAMILIES)))
     assert min(score.precision, score.recall) >= 0.95, score

@@ -119,6 +119,7 @@ def to_zipkin(service, span):
     return {**ids, "name": span.name, "timestamp": timestamp, "localEndpoint": {"serviceName": service}}
 
 
+@pytest.mark.product
 def test_each_way_to_start_and_to_work_has_the_context_only_while_there_is_an_export(node, client, backend):
     node.deploy(ORDER)
     node.create(metadata=tuple(call_from(1).items()))

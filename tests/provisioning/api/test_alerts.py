@@ -17,7 +17,7 @@ from tests.views import view_engine
 
 __all__ = ["view_engine"]
 
-pytestmark = [pytest.mark.django_db, pytest.mark.engine]
+pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import create_healthy, make_due, reconcile_now
 from tests.provisioning.rows import offer_release
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 SIZES = ("small", "resilient")
 
 

@@ -85,6 +85,7 @@ def events():
     return list(found.values_list("action", "changes"))
 
 
+@pytest.mark.product
 def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, view_engine, process):
     key = view_engine.start(process)
     view_engine.start(process)

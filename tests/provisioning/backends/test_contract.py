@@ -336,6 +336,7 @@ def test_usage_tells_new_instances_from_inherited_ones(harness: Harness, cluster
     assert read_usage() is None
 
 
+@pytest.mark.product
 def test_an_engine_that_archives_can_be_restored_to_a_time(harness: Harness) -> None:
     with new_cluster(harness, archives_log=True) as desired:
         fill(harness, desired)

@@ -164,6 +164,7 @@ def test_a_cleanup_keeps_all_that_is_needed_and_in_the_end_nothing_else(drawn, b
         assert bucket.objects.keys() == backups.union(*(needs_of(before[key], before) for key in backups))
 
 
+@pytest.mark.product
 def test_the_hourly_cleanup_of_50000_points_takes_few_requests():
     bucket = long_archive(CLUSTER, NOW, days=35, chain_minutes=30)
     folder = StoreFolder(bucket, CLUSTER)

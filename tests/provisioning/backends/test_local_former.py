@@ -20,6 +20,8 @@ from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import wait_until
 from tests.provisioning.forking import is_killed_during
 
+pytestmark = pytest.mark.product
+
 
 @pytest.fixture
 def desired(harness):

@@ -31,6 +31,7 @@ def cluster(harness):
     return harness.desired()
 
 
+@pytest.mark.faults
 def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(harness, cluster):
     def is_available():
         return harness.backend.observe(cluster).available

@@ -27,6 +27,8 @@ from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import SMALL, THREE_NODES, wait_until
 from tests.provisioning.backends.contract import await_change, converge, follow
 
+pytestmark = pytest.mark.product
+
 FIVE_NODES = replace(THREE_NODES, nodes=5)
 
 

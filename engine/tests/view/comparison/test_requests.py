@@ -39,6 +39,7 @@ def await_result(client):
     return await_comparison(client, lambda answer: answer["result"] and answer["result"]["is_current"])["result"]
 
 
+@pytest.mark.faults
 def test_the_result_follows_the_cases_and_survives_the_end_of_either_process(node, client):
     client.ask("monitors")
     monitor = {"name": "Orders", "event_types": ["*"], "end_activities": ["com.example.shipped"]}

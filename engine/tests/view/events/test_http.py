@@ -91,6 +91,7 @@ def test_too_many_are_told_to_wait(sender, shared_node):
     assert send(sender, refused.request.content) == (12, 0)
 
 
+@pytest.mark.faults
 def test_no_acknowledged_event_is_lost_by_a_kill_or_a_rebuild(node, client):
     acknowledged = []
 

@@ -11,9 +11,10 @@ from flowplane_engine.view.exports.transitions import feed
 from flowplane_engine.view.store.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
+from tests.seeds import seeds
 from tests.view.events_out.scenario import EventsScenario, drop_repeats, group_ids
 
-SEEDS = range(25)
+SEEDS = seeds(25)
 
 
 class Collector(Sender):

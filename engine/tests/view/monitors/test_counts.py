@@ -5,12 +5,15 @@ import sqlite3
 from collections import Counter, defaultdict
 from itertools import groupby, pairwise
 
+import pytest
 from flowplane_engine.view.monitors.cases import Cases, Step, StepId
 from flowplane_engine.view.monitors.names import EVENT, Activity, Names
 from flowplane_engine.view.monitors.tables import create_tables, split_numbers
 from flowplane_engine.view.times import HOUR
 from hypothesis import given, settings
 from hypothesis import strategies as st
+
+pytestmark = pytest.mark.product
 
 MONITOR = 1
 # Few values, so that times are often equal.
