@@ -52,7 +52,7 @@ engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
 
 kafka: setup-servers ## Run a Kafka broker on loopback until Ctrl-C, for the example (PORT=9092; needs Java and Maven)
-	@cd engine && exec ../$(BIN)/python -m tests.servers.kafka --port $(or $(PORT),9092)
+	@cd engine && exec "$(CURDIR)/$(BIN)/python" -m tests.servers.kafka --port $(or $(PORT),9092)
 
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)
@@ -107,7 +107,7 @@ else
 endif
 
 test-engine: $(if $(ARGS),setup-development,setup-faults setup-servers) ## Run the engine's tests of all suites (ARGS=tests/core: a selection)
-	cd engine && ../$(BIN)/python -m pytest -m "not chaos" -n $(or $(WORKERS),$(if $(ARGS),0,3)) $(ARGS)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m "not chaos" -n $(or $(WORKERS),$(if $(ARGS),0,3)) $(ARGS)
 
 coverage: setup-development ## Report the line and branch coverage of the quick tests (SUITES='quick faults': of these)
 	@rm -rf build/coverage
@@ -118,7 +118,7 @@ coverage: setup-development ## Report the line and branch coverage of the quick 
 
 test-kubernetes-long: setup-kubernetes setup-servers ## Run the slow Kubernetes tests, with Flowplane itself in pods
 	@# The testbed has no way to Maven's repository.
-	cd engine && ../$(BIN)/python -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
+	cd engine && "$(CURDIR)/$(BIN)/python" -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py \
@@ -152,7 +152,7 @@ testbed-status: setup-development ## Show the testbed's running components, thei
 	@exec $(TESTBED) status
 
 chaos-engine: setup-faults setup-servers ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
-	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP
 
 chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
 	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases

@@ -28,6 +28,6 @@ def to_ms(time: datetime) -> int:
 def describe_duration(duration: float) -> str:
     """Return a rounded duration, such as "41 s" or "3 days"."""
     for unit, name in ((DAY, "days"), (HOUR, "h"), (MINUTE, "min"), (SECOND, "s")):
-        if duration >= 2 * unit:
+        if round(duration) >= 2 * unit:
             return f"{duration / unit:.0f} {name}"
     return f"{duration:.0f} ms"

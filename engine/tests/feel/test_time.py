@@ -1,5 +1,7 @@
 """Dates, times, durations and time zones."""
 
+import re
+
 import pytest
 from flowplane_engine.feel import decode_json, due_time, encode_json, parse_temporal
 from tests.feel.evaluation import NOW_MS, evaluate, failure_of, written
@@ -104,7 +106,6 @@ def test_parts(text, result):
     [
         ('date("31.12.2024")', "date(): '31.12.2024' is not a date, time or duration"),
         ('date("10:00:00")', "date(): the text is not a date"),
-        ("date(2023, 2, 29)", "date(): day is out of range for month"),
         ('time("25:00:00")', "time(): '25:00:00' is not a date, time or duration: there is no such time of day"),
         ('now() > @"2024-02-29T10:00:00"', "a time with a zone cannot be compared to one without"),
         ("today() > ordered", "> does not work for date and string"),
@@ -141,3 +142,8 @@ def test_a_date_becomes_text_in_json():
         "due": "2024-02-29",
         "rate": evaluate("0.10"),
     }
+
+
+def test_a_day_that_does_not_exist():
+    # Python words the reason, and differently from 3.14 on.
+    assert re.search(r"date\(\): day .*range.* for month", failure_of("date(2023, 2, 29)"))

@@ -64,7 +64,9 @@ def test_variables_arrive_as_they_were_written(rest):
         (b'{"processDefinitionId": "process", "processDefinitionVersion": 3000000000}', "processDefinitionVersion"),
         (b'{"processDefinitionId": "process", "startInstructions": [{"id": "pay"}]}', "unknown field `id`"),
         (b'{"processDefinitionId": "process", "tenantId": "acme"}', "no tenants"),
-        pytest.param(b'{"variables": {"a": %b%b}}' % (b"[" * 100_000, b"]" * 100_000), "nested", id="deep"),
+        pytest.param(
+            b'%b, "variables": {"a": %b%b}}' % (START[:-1], b"[" * 100_000, b"]" * 100_000), "nested", id="deep"
+        ),
     ],
 )
 def test_an_invalid_body_is_refused_with_its_reason_and_starts_nothing(rest, body, reason):
