@@ -76,7 +76,7 @@ class ClusterCalls:
         finally:
             self._health_watchers -= 1
 
-    def _find_health(self, service: str) -> health.HealthCheckResponse.ServingStatus.ValueType:
+    def _find_health(self, service: str) -> int:
         if service not in ("", GATEWAY_SERVICE.full_name):
             return health.HealthCheckResponse.SERVICE_UNKNOWN
         if self._topology.is_ready:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from grpc_health.v1 import health_pb2 as health
 
@@ -41,7 +41,7 @@ if not TYPE_CHECKING:
     gateway = _load_gateway()
 
 GATEWAY_SERVICE: ServiceDescriptor = gateway.DESCRIPTOR.services_by_name["Gateway"]
-HEALTH_SERVICE: ServiceDescriptor = health.DESCRIPTOR.services_by_name["Health"]
+HEALTH_SERVICE = cast("ServiceDescriptor", health.DESCRIPTOR.services_by_name["Health"])
 
 
 def path_of(method: MethodDescriptor) -> str:

@@ -37,18 +37,24 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
-# Commands that make the data grow. They are refused during a shortage; all others help to free space.
-GROWING_COMMANDS = frozenset(
-    {
-        "deploy",
-        "create_instance",
-        "publish_message",
-        "correlate_message",
-        "broadcast_signal",
-        "modify_instance",
-        "evaluate_conditions",
-        "activate_ad_hoc_elements",
-    }
+# These store nothing, or help running instances to end. During a shortage, every other command is refused.
+FINISHING_COMMANDS = frozenset(
+    command.__name__
+    for command in (
+        Engine.cancel_instance,
+        Engine.change_user_task,
+        Engine.complete_job,
+        Engine.complete_user_task,
+        Engine.deliver_message,
+        Engine.evaluate_decision,
+        Engine.fail_job,
+        Engine.migrate_instance,
+        Engine.resolve_incident,
+        Engine.set_variables,
+        Engine.throw_error,
+        Engine.update_job_retries,
+        Engine.update_job_timeout,
+    )
 )
 
 
@@ -344,7 +350,7 @@ class Partition:
         if is_full:
             self.counts.refusals += 1
             raise Overloaded
-        self.check_room(is_growing=command.__name__ in GROWING_COMMANDS)
+        self.check_room(is_growing=command.__name__ not in FINISHING_COMMANDS)
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""

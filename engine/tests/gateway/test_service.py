@@ -8,6 +8,7 @@ from flowplane_engine import __version__
 from flowplane_engine.gateway.access import TokenVerifier
 from flowplane_engine.node import partition
 from flowplane_engine.node.capacity import Shortage
+from flowplane_engine.node.errors import Overloaded
 from grpc import StatusCode
 from grpc_health.v1 import health_pb2
 from pyzeebe.proto import gateway_pb2 as pb
@@ -135,6 +136,13 @@ def test_low_disk_space_rejects_new_instances_but_lets_jobs_complete(harness):
         harness.start()
     (job,) = harness.activate("pay")
     harness.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+
+def test_low_disk_space_rejects_a_command_that_nobody_has_classified(harness):
+    harness.capacity.shortage = Shortage.DISK_LOW
+
+    with pytest.raises(Overloaded, match="disk is nearly full"):
+        harness.run(harness.partition.submit(lambda: None))
 
 
 def test_unsupported_calls_are_refused_with_a_message(harness):
