@@ -42,7 +42,7 @@ def provide_binaries(cache: Path, postgres: Requirement = POSTGRES) -> Binaries:
 def provide_for_home(home: Home) -> Binaries:
     """Return the programs, with the PostgreSQL that created this state directory's data.
 
-    If that one is gone, another serves to stop or delete the demo. `database.initialise` refuses to start it.
+    If that one is gone, this returns another, which `database.initialise` refuses with the way out.
     """
     if (major := home.postgres_major) is not None:
         same = postgres_of(major)

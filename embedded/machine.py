@@ -135,7 +135,7 @@ def running(
         yield supervisor
     finally:
         with ignore_interrupts():
-            halt(machine, supervisor)
+            halt(machine.home, supervisor)
 
 
 @contextlib.contextmanager
@@ -236,28 +236,28 @@ def _is_serving(ports: ServerPorts) -> bool:
             return False
 
 
-def halt(machine: Machine, supervisor: Supervisor) -> None:
+def halt(home: Home, supervisor: Supervisor) -> None:
     """Stop the product's processes first, so that they cannot restart an engine. Then stop engines, then servers."""
     if supervisor.responds():
         supervisor.stop_together(PRODUCT)
     else:
-        stop_orphans(machine.home)
+        stop_orphans(home)
     try:
-        stop_engines(machine)
+        stop_engines(home)
         if supervisor.responds():
             # Supervisor's own shutdown takes a second per program.
             supervisor.stop_together(DATA_SERVERS)
     finally:
-        _stop_servers(machine.home, supervisor)
+        _stop_servers(home, supervisor)
 
 
-def stop_engines(machine: Machine) -> None:
+def stop_engines(home: Home) -> None:
     """Stop every engine in this state directory, keeping its data.
 
     The region's own command stops them gracefully. Nodes that it does not know are also stopped. Former engines (8.x)
     keep running: nothing could start them again, so only `take_down` stops them.
     """
-    region = machine.home.region
+    region = home.region
     try:
         for folder in sorted(region.iterdir()):
             argv = [sys.executable, "-m", "provisioning.backends.local.stop_all", str(folder)]
@@ -289,10 +289,10 @@ def take_down(home: Home, ports: ServerPorts, *, with_state: bool) -> bool:
         if with_state:
             purge(home)
         return False
-    machine = prepare_machine(home, ports)
+    prepare(home)
     _stop_running_demo(home)
     with lock_home(home):
-        halt(machine, Supervisor(home, ports))
+        halt(home, Supervisor(home, ports))
         stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
         if with_state:
             purge(home)

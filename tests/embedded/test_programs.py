@@ -5,8 +5,10 @@ from dataclasses import replace
 import pytest
 
 from embedded import binaries, conda, programs
+from embedded.environment import ServerPorts
 from embedded.errors import SetupError
-from embedded.home import locate
+from embedded.home import locate, prepare
+from embedded.machine import take_down
 from embedded.processes import run
 from embedded.programs import POSTGRES, RCLONE, REDIS, TOOLS, find_on_system, provide_program, read_version
 from tests.embedded.helpers import write_script
@@ -88,3 +90,10 @@ def test_an_interrupt_ends_the_downloads(monkeypatch, tmp_path):
     monkeypatch.setattr(binaries, "provide_engine", interrupt)
     with pytest.raises(KeyboardInterrupt):
         binaries.provide_binaries(tmp_path)
+
+
+def test_stopping_a_demo_installs_nothing(home):
+    prepare(home)
+    assert take_down(home, ServerPorts(), with_state=True)
+    assert not home.root.exists()
+    assert list(home.cache.iterdir()) == []
