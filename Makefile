@@ -27,7 +27,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs
+.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo
 .PHONY: testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
@@ -182,6 +182,9 @@ bench: bench-product bench-queue bench-engine bench-doors ## Run the product, qu
 
 bench-product: setup-development ## Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
 	$(BIN)/python -m bench.figures
+
+bench-first-demo: setup ## Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 5 minutes)
+	@$(BIN)/python -m bench.first_demo
 
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue

@@ -1,0 +1,47 @@
+"""`make bench-first-demo`: a newcomer's first `make demo ONCE=1`, beside that of Flowplane 0.2.0."""
+
+from __future__ import annotations
+
+import statistics
+import sys
+import time
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from embedded.environment import base_environment
+from embedded.processes import run, run_as_command
+from embedded.setup import CHECKOUT
+
+BASELINE = "d73873f"
+PAIRS = 2
+GOAL = 0.5
+EMPTY_FOLDERS = ("FLOWPLANE_HOME", "FLOWPLANE_CACHE", "PIP_CACHE_DIR", "UV_CACHE_DIR", "npm_config_cache")
+
+
+def main() -> int:
+    """Time both commits in turn, and print their ratio."""
+    pairs = [(_time_demo(BASELINE), _time_demo("HEAD")) for _ in range(PAIRS)]
+    before, now = map(statistics.mean, zip(*pairs, strict=True))
+    ratio = now / before
+    verdict = "met" if ratio <= GOAL else f"missed by {ratio / GOAL - 1:.0%}"
+    print(f"The first demo takes {now:.0f} s, {ratio:.2f} of {BASELINE}'s {before:.0f} s. Goal {GOAL}: {verdict}.")
+    return 0
+
+
+def _time_demo(commit: str) -> float:
+    with TemporaryDirectory() as folder:
+        # The service user must reach the state and the cache.
+        Path(folder).chmod(0o755)
+        clone = Path(folder, "clone")
+        run(["git", "clone", CHECKOUT, clone], purpose="Cloning")
+        run(["git", "checkout", commit], purpose=f"Checking out {commit}", cwd=clone)
+        environment = base_environment() | {name: f"{folder}/{name.lower()}" for name in EMPTY_FOLDERS}
+        started = time.perf_counter()
+        run(["make", "demo", "ONCE=1"], purpose=f"The demo of {commit}", cwd=clone, env=environment)
+        seconds = time.perf_counter() - started
+    print(f"{commit}: {seconds:.1f} s", file=sys.stderr)
+    return seconds
+
+
+if __name__ == "__main__":
+    sys.exit(run_as_command(main))
