@@ -31,7 +31,8 @@ def provide(plane: Plane, node: str) -> None:
         return
     folder = plane.pki
     authority = ("-keyout", "ca.key", "-out", "ca.crt", "-subj", "/CN=flowplane-testbed", "-days", DAYS)
-    _openssl(folder, "req", "-x509", *CURVE, *authority)
+    # From 3.13 on, Python trusts no authority without a key usage.
+    _openssl(folder, "req", "-x509", *CURVE, *authority, "-addext", "keyUsage=critical,keyCertSign")
     _openssl(folder, "genrsa", "-out", "service-accounts.key", "2048")
     addresses = ("127.0.0.1", NODE_ADDRESS, plane.service_address(1))
     _issue_certificate(

@@ -3,7 +3,11 @@
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from config.backup import read_commit
+
+pytestmark = pytest.mark.product
 
 
 def test_only_the_top_of_a_checkout_has_a_commit(tmp_path: Path) -> None:

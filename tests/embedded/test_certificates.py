@@ -100,6 +100,7 @@ def test_incomplete_ca_is_recreated(home: Home) -> None:
     assert verifier.verify(load(server_certificate_file(home)), [])
 
 
+@pytest.mark.product
 def test_openssl_verifies_the_chain(home: Home) -> None:
     argv = ["openssl", "verify", "-x509_strict", "-CAfile", str(home.certificate), str(server_certificate_file(home))]
     assert subprocess.run(argv, capture_output=True, check=False).returncode == 0
