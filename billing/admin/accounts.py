@@ -108,12 +108,19 @@ class VatRateForm(ChangeForm):
         field_classes = {"percent": PercentField}
 
     def clean(self) -> None:
-        """Refuse a rate that would have no effect."""
+        """Refuse a rate that is a slip, or would have no effect."""
         super().clean()
         if self.errors:
             return
         country, seller = self.value_of("country"), load_seller()
-        if country == seller.country and seller.tax_percent:
+        others = VatRate.objects.exclude(pk=self.instance.pk)
+        if 0 < self.value_of("percent") < 1:
+            self.refuse("percent", "Give the rate in percent, such as 19.")
+        elif others.filter(country=country, month=self.value_of("month")).exists():
+            self.refuse("month", "This country already has a rate from that month. Change that one.")
+        elif not seller.vat_id:
+            self.refuse("country", "Invoices have no tax until the seller has a VAT ID. Add it first, under Seller.")
+        elif country == seller.country and seller.tax_percent:
             self.refuse("country", "The seller’s domestic tax rate applies there. Empty it first, under Seller.")
         elif country != seller.country and not is_in_eu(country):
             self.refuse("country", "Flowplane charges tax only in the seller’s country and in the EU.")
@@ -123,7 +130,8 @@ class VatRateForm(ChangeForm):
 class VatRateAdmin(OperatorAdmin):
     """Rates that replace the built-in ones."""
 
-    list_display = fields = ("country", "month", "percent")
+    list_display = ("__str__",)
+    fields = ("country", "month", "percent")
     ordering = ("country", "-month")
     form = VatRateForm
     may_add = may_change = may_delete = True

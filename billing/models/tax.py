@@ -22,4 +22,4 @@ class VatRate(models.Model):
         constraints = [models.UniqueConstraint(fields=["country", "month"], name="vat_rate_once")]
 
     def __str__(self) -> str:
-        return f"{self.country} from {self.month:%B %Y}"
+        return f"{Decimal(self.percent).normalize():f} % in {self.country} from {self.month:%B %Y}"

@@ -155,10 +155,12 @@ def test_an_invoice_has_the_vat_rate_of_its_month_and_keeps_it(acorn, site):
 
 
 def test_a_vat_rate_that_is_wrong_or_without_effect_is_refused(site):
+    assert "until the seller has" in submit(site, "vatrate_add", country="FR", month="2027-01", percent="21").text
     Seller.objects.create(legal_name="Seller", country="DE", vat_id="DE136695976", tax_percent=19)
     VatRate.objects.create(country="AT", month=NOVEMBER.month, percent=21)
     for typed, message in (
-        ({"country": "AT"}, "already exists"),
+        ({"country": "AT"}, "already has a rate"),
+        ({"percent": "0.19"}, "in percent, such as 19"),
         ({"country": "DE"}, "domestic tax rate applies"),
         ({"country": "US"}, "only in the seller’s country and in the EU"),
         ({"month": "November"}, "such as 2026-11"),

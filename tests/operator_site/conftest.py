@@ -61,7 +61,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
     LimitException.objects.create(organization=alice.organization, max_members=60)
     BillingAccount.objects.create(organization=alice.organization, currency="EUR")
-    Seller.objects.create(legal_name="Platform team", country="DE")
+    Seller.objects.create(legal_name="Platform team", country="DE", vat_id="DE136695976")
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
     make_orphan(alice)
