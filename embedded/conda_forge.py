@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import rattler
-from rattler.exceptions import GatewayError, InstallerError, SolverError
+from rattler.exceptions import GatewayError, InstallerError, InvalidChannelError, SolverError
 
 from embedded.conda import PLATFORMS, LockedPackage, find_packages, read_lock
 from embedded.files import write_atomically
@@ -23,6 +23,8 @@ OLDEST_SYSTEM = {"__glibc": "2.28", "__linux": "5.3", "__unix": "0"}
 
 def _channel() -> rattler.Channel:
     mirror = os.environ.get("CONDA_CHANNEL_ALIAS", "").rstrip("/")
+    if mirror and not mirror.startswith(("https://", "http://", "file://")):
+        sys.exit("CONDA_CHANNEL_ALIAS must be a URL, such as https://mirror.example/conda.")
     return rattler.Channel(f"{mirror}/conda-forge" if mirror else "conda-forge")
 
 
@@ -90,8 +92,9 @@ def main(arguments: list[str]) -> int:
                 asyncio.run(write_lock(Path(lock), upgrade=action == "upgrade"))
             case _:
                 sys.exit("Usage: lock LOCK | upgrade LOCK | install LOCK PROGRAM SCRATCH PREFIX")
-    except (GatewayError, InstallerError) as error:
-        print(f"{str(error).strip()}\nCheck the network, or name a mirror in CONDA_CHANNEL_ALIAS.", file=sys.stderr)
+    except (GatewayError, InstallerError, InvalidChannelError) as error:
+        mirror = "and the" if os.environ.get("CONDA_CHANNEL_ALIAS") else "or name a"
+        print(f"{str(error).strip()}\nCheck the network, {mirror} mirror in CONDA_CHANNEL_ALIAS.", file=sys.stderr)
         return 1
     return 0
 

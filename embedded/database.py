@@ -147,7 +147,7 @@ def wait_until_ready(home: Home, *, seconds: float = START_SECONDS) -> None:
 
 def superuser_address(home: Home) -> str:
     # Every parameter is explicit, so that no PG* variable can redirect the connection.
-    return f"host={home.postgres} port=5432 user={SUPERUSER} dbname=postgres"
+    return f"host='{home.postgres}' port=5432 user={SUPERUSER} dbname=postgres"
 
 
 def provide_roles(home: Home, binaries: Binaries) -> None:

@@ -6,6 +6,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import quote
 
 from embedded import certificates, store
 from embedded.engine import find_earlier_releases
@@ -158,7 +159,7 @@ def environment(
         **_common(ports),
         **{name: environ[name] for name in OVERRIDABLE_SETTINGS if environ.get(name)},
         **{f"FLOWPLANE_{name.upper()}_FILE": str(secret_file(home, name)) for name in SECRETS},
-        "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES[role]}@/flowplane?host={home.postgres}",
+        "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES[role]}@/flowplane?host={quote(str(home.postgres))}",
         "FLOWPLANE_POSTGRES_BIN": str(binaries.postgres),
         "FLOWPLANE_BROKER_URL": f"redis+socket://{home.broker_socket}",
         "FLOWPLANE_EMAIL_URL": f"mailbox://{home.mailbox}",

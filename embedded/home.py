@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
@@ -143,6 +144,7 @@ def prepare(home: Home) -> None:
         SetupError: the folder contains other files, the service user cannot reach it, or its path is too long.
     """
     _require_short_names(home)
+    _require_plain_name(home)
     _require_marked_or_empty(home)
     _create_reachable(home.root, home.account, "FLOWPLANE_HOME")
     prepare_cache(home)
@@ -175,6 +177,12 @@ def purge(home: Home) -> None:
     # A mount point cannot be deleted, and stays empty.
     with contextlib.suppress(OSError):
         home.root.rmdir()
+
+
+def _require_plain_name(home: Home) -> None:
+    # The servers' configuration files and the sockets' URLs give these a meaning.
+    if found := re.search(r"""['",\\?#\t\n]|%[0-9A-Fa-f]{2}""", str(home.root)):
+        raise SetupError(f"FLOWPLANE_HOME is {home.root}. Choose a folder without {found[0]!r} in its path.")
 
 
 def _require_short_names(home: Home) -> None:

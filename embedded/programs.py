@@ -85,7 +85,11 @@ def provide_program(cache: Path, requirement: Requirement) -> Path:
     try:
         return conda.provide_prefix(cache, requirement.locked_as) / "bin" / requirement.names[0]
     except SetupError as error:
-        raise SetupError(f"{error}\nOr install {requirement} on this system, and put it on the PATH.") from error
+        needed = ", ".join(str(each) for each in (POSTGRES, REDIS, RCLONE) if each.names != requirement.names)
+        others = f" The demo also needs: {needed}." if requirement.is_server else ""
+        raise SetupError(
+            f"{error}\nOr install {requirement} on this system, and put it on the PATH.{others}"
+        ) from error
 
 
 def find_on_system(requirement: Requirement) -> Path | None:

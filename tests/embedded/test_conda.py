@@ -68,3 +68,9 @@ def test_a_package_with_another_hash_is_refused(lock, folder):
 def test_a_program_that_is_not_locked_names_the_remedy(folder):
     with pytest.raises(SetupError, match="make lock-programs"):
         conda.provide_prefix(folder, "greeter")
+
+
+def test_a_mirror_without_a_scheme_is_refused(lock, folder, monkeypatch):
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "127.0.0.1:1")
+    with pytest.raises(SetupError, match="Output:\nCONDA_CHANNEL_ALIAS must be a URL"):
+        conda.provide_prefix(folder, "greeter", lock)

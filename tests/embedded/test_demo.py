@@ -87,8 +87,9 @@ def migrated(laptop: Laptop) -> None:
     copy_migrated_database(locate(laptop.variables))
 
 
-@pytest.mark.usefixtures("migrated")
 def test_demo_runs_from_sign_up_to_fulfilled_orders(laptop: Laptop) -> None:
+    laptop.variables["FLOWPLANE_HOME"] = str(laptop.folder / "R&D + café")
+    copy_migrated_database(locate(laptop.variables))
     status, output = laptop.finish("demo", "--once")
     assert status == 0, output
     assert "Sign up" in output

@@ -116,3 +116,10 @@ def test_the_service_user_has_no_shell_and_no_home() -> None:
     assert account is None or account == find("flowplane")
     assert account is None or isinstance(account, Account)
     assert account is None or account.uid != 0
+
+
+@pytest.mark.parametrize("name", ["a,b", "ada's", "c#", "a%20b"])
+def test_a_name_that_the_servers_would_misread_is_refused(folder: Path, name: str) -> None:
+    with pytest.raises(SetupError, match="Choose a folder without"):
+        prepare(Home(folder / name, folder / "cache"))
+    assert list(folder.iterdir()) == []

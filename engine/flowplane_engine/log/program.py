@@ -48,6 +48,8 @@ def _check_version(program: str) -> None:
         ).stdout
     except subprocess.TimeoutExpired:
         output = b""
+    except OSError as error:
+        raise OSError(f"{program} does not run: {error.strerror}. {_REMEDY}") from error
     found = re.match(rb"nats-server: v(\d+\.\d+\.\d+)", output)
     if found is None:
         raise OSError(f"{program} does not report a version of nats-server. {_REMEDY}")
