@@ -83,6 +83,10 @@ class OpenEnum(StrEnum):
         unknown._name_, unknown._value_ = value.upper(), value
         return unknown
 
+    def __reduce_ex__(self, protocol: object) -> tuple[type[Self], tuple[str]]:
+        # Debian 12's Python 3.11.2 copies a member by its name, which an unknown value lacks.
+        return type(self), (self.value,)
+
 
 class OperationKind(OpenEnum):
     """The kind of change that was requested."""

@@ -74,8 +74,7 @@ def test_file_contains_no_plaintext(intact: bytes) -> None:
 
 def test_standard_tools_can_unpack_the_file(tmp_path: Path, intact: bytes) -> None:
     """Equivalent to `age --decrypt | tar x`, because pyrage wraps age."""
-    with tarfile.open(fileobj=io.BytesIO(pyrage.decrypt(intact, [KEY]))) as tar:
-        tar.extractall(tmp_path, filter="data")
+    subprocess.run(["tar", "xf", "-"], input=pyrage.decrypt(intact, [KEY]), cwd=tmp_path, check=True)
     script = "sha256sum --quiet --check SHA256SUMS && cat database/*"
     unpacked = subprocess.run(["sh", "-c", script], cwd=tmp_path, capture_output=True, check=True)
     assert unpacked.stdout == DUMP
