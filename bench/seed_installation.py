@@ -41,10 +41,10 @@ SELECT cluster, 'orders', 'prod', 1, at, 'running', false, 3, 3,
         'message', 'All partitions are healthy.', 'observed_generation', 3, 'last_transition_at', at))
      FROM unnest(ARRAY['Accepted', 'Applied', 'Available', 'UpToDate', 'Stalled', 'Deleting']) AS kind),
     true, cluster || '.local.flowplane.localhost:26500', '', now(), now() + interval '1 day', 40, 0, 0,
-    cluster, organization, 'local', 'small', 'stable', '1.6.0' FROM seed;
+    cluster, organization, 'local', 'small', 'stable', '1.7.0' FROM seed;
 INSERT INTO provisioning_operation (id, kind, state, changes, spec_generation, actor_kind, actor_label, created_at,
     started_at, finished_at, error_code, error_message, attempts, cluster_id, organization_id)
-SELECT md5(n || ' operation ' || i)::uuid, 'create', 'succeeded', '{"release": [null, "1.6.0"]}', i, 'person',
+SELECT md5(n || ' operation ' || i)::uuid, 'create', 'succeeded', '{"release": [null, "1.7.0"]}', i, 'person',
     'person-' || n || '@example.com', at, at, at + interval '5 seconds', '', '', 1, cluster, organization
 FROM seed, generate_series(1, 3) AS i;
 INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,

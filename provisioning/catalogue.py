@@ -110,11 +110,17 @@ RELEASES = (
         upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
         rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
         downgrades_to=("1.3.0", "1.4.0", "1.5.0"),
+        is_offered=False,
+    ),
+    ReleaseEntry(
+        "1.7.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
     ),
 )
 CURRENT_RELEASE = RELEASES[-1].version
 # The releases that brought a data format. docs/engine.md has the same list.
-FORMAT_RELEASES = ("1.0.0", "1.1.0", "1.2.0", "1.3.0")
+FORMAT_RELEASES = ("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.7.0")
 
 
 def data_format_of(version: str) -> int:

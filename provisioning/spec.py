@@ -75,6 +75,7 @@ FIRST_ARCHIVING_RELEASE = "1.2.0"
 FIRST_VIEW_RELEASE = "1.4.0"
 FIRST_EXPORTING_RELEASE = "1.5.0"
 FIRST_EVENTS_RELEASE = "1.6.0"
+FIRST_LIMITS_RELEASE = "1.7.0"
 
 
 def can_archive(release: str) -> bool:
@@ -100,6 +101,11 @@ def can_export(release: str) -> bool:
 def takes_events(release: str) -> bool:
     """Return whether the view takes outside events and has monitors, which it does from 1.6.0 on."""
     return can_export(release) and not release.startswith("1.5.")
+
+
+def has_limits(release: str) -> bool:
+    """Return whether the engine has adjustable limits and can pause a process, which it does from 1.7.0 on."""
+    return takes_events(release) and not release.startswith("1.6.")
 
 
 def lists_nodes(release: str) -> bool:

@@ -14,7 +14,7 @@ from testbed.recipe import VERSION_LABEL, Recipe, read_recipe
 
 REPOSITORY = "localhost/flowplane-engine"
 # The same code under two numbers, for tests of upgrades.
-RELEASES = ("1.6.0", "1.6.1")
+RELEASES = ("1.7.0", "1.7.1")
 CONTAINERFILE = CHECKOUT / "engine" / "Containerfile"
 
 

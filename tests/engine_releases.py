@@ -13,6 +13,6 @@ def patch_release(steps: int) -> str:
 
 PREVIOUS_RELEASE = RELEASES[-2].version
 # The last commit of that release.
-PREVIOUS_COMMIT = "573375c"
+PREVIOUS_COMMIT = "d73873f"
 LATER_RELEASE = patch_release(1)
 BROKEN_RELEASE = patch_release(2)

@@ -19,7 +19,7 @@ from tests.conftest import WebClient
 from tests.console.pages import clusters, operations, page, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_person
-from tests.provisioning.rows import make_backup, make_healthy, offer_release
+from tests.provisioning.rows import make_backup, make_healthy, offer_downgrade, offer_release
 
 Browser = Callable[[Person], WebClient]
 
@@ -227,8 +227,8 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
 
 def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(browser, alice, backup, form_data) -> None:
     session, choice = browser(alice), f"stable/{PREVIOUS_RELEASE}"
-    for version in (PREVIOUS_RELEASE, "1.2.0"):
-        offer_release(version)
+    offer_downgrade()
+    offer_release("1.2.0")
     choices = dict(
         session.get(page("cluster_new"), {"from_backup": backup.pk}).context["form"].fields["release"].choices
     )

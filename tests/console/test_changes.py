@@ -16,7 +16,7 @@ from tests.console.conftest import REGION
 from tests.console.pages import clusters, operations, page, size_rows, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person
-from tests.provisioning.rows import make_healthy, offer_release
+from tests.provisioning.rows import make_healthy, offer_downgrade
 
 Browser = Callable[[Person], WebClient]
 
@@ -96,7 +96,7 @@ def test_a_downgrade_is_offered_with_a_preview_where_it_is_safe(browser, alice, 
     session, url = browser(alice), page("cluster_downgrade", healthy.pk)
     assert url not in text_of(session, page("cluster", healthy.pk))
     assert "No earlier release" in text_of(session, url)
-    offer_release(PREVIOUS_RELEASE)
+    offer_downgrade()
     assert url in text_of(session, page("cluster", healthy.pk))
     text = text_of(session, url)
     assert all(part in text for part in ("Create a backup", "Downtime:", f"upgrade the cluster to {CURRENT_RELEASE}"))

@@ -108,6 +108,7 @@ CATALOGUE_MIGRATIONS = (
     "0029_engine_release_1_4_downgrades",
     "0031_engine_release_1_5",
     "0034_engine_release_1_6",
+    "0035_engine_release_1_7",
 )
 
 

@@ -18,6 +18,7 @@ from provisioning.enums import (
     StepState,
 )
 from provisioning.models import Backup, Channel, Cluster, Operation, Release
+from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_RELEASE
 
 _HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
 
@@ -69,3 +70,9 @@ def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
         **overrides,
     }
     return Backup.objects.create(cluster=cluster, **fields)
+
+
+def offer_downgrade() -> None:
+    """Offer the previous release as a way back. The built-in catalogue has none across a data format."""
+    offer_release(PREVIOUS_RELEASE)
+    Release.objects.filter(pk=CURRENT_RELEASE).update(downgrades_to=[PREVIOUS_RELEASE])

@@ -11,7 +11,7 @@ from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEA
 from tests.provisioning.api.conftest import CLUSTERS
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import create_healthy, make_due, reconcile_now
-from tests.provisioning.rows import offer_release
+from tests.provisioning.rows import offer_downgrade, offer_release
 
 pytestmark = [pytest.mark.product, pytest.mark.django_db]
 SIZES = ("small", "resilient")
@@ -41,7 +41,7 @@ class Customer:
 
 @pytest.fixture
 def create(api, alice, region):
-    offer_release(PREVIOUS_RELEASE)
+    offer_downgrade()
 
     def create(size="small", release=CURRENT_RELEASE):
         cluster = create_healthy(alice, cluster_request(size=size, channel="next", release=release))
