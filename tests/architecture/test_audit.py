@@ -25,7 +25,7 @@ from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person, unique
-from tests.provisioning.rows import make_healthy, offer_release, put_on_former_engine
+from tests.provisioning.rows import make_healthy, offer_downgrade, put_on_former_engine
 from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
 __all__ = ["view_engine"]
@@ -147,7 +147,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     elif action == "upgrade":
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
     elif action == "downgrade":
-        offer_release(PREVIOUS_RELEASE)
+        offer_downgrade()
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids

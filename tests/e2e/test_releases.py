@@ -24,10 +24,7 @@ from tests.provisioning.backends.ledger import Ledger, retried
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
 
 BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
-OFFER = f"""
-from tests.provisioning.rows import offer_release
-offer_release({PREVIOUS_RELEASE!r})
-"""
+OFFER = "from tests.provisioning.rows import offer_downgrade; offer_downgrade()"
 
 
 def build_previous_release(folder, cache):
