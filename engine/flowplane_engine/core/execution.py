@@ -6,6 +6,7 @@ incident and is retried once that is resolved.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
 import msgspec
@@ -384,12 +385,26 @@ class Execution:
     def _evaluate_outputs(self, instance: ElementInstance, element: Element) -> dict[str, Any]:
         results: dict[str, Any] = {}
         if element.outputs:
-            results = apply_mappings(element.outputs, self._tokens.context_of(instance), changes_properties=True)
+            results = apply_mappings(
+                element.outputs, self._tokens.context_of(instance), partial(self._read_target, instance)
+            )
         if element.loop is not None and element.loop.results_name and instance.loop is not None:
             results[element.loop.results_name] = [msgspec.Raw(result) for result in instance.loop.results]
         elif element.ad_hoc is not None and element.body is not None and element.ad_hoc.results_name:
             results.setdefault(element.ad_hoc.results_name, list_results(instance))
         return results
+
+    def _read_target(self, instance: ElementInstance, name: str) -> Any:
+        """Return a variable as the scope has it that receives an instance's output."""
+        parent = instance.parent
+        assert parent is not None
+        if parent.element.body is instance.element and (loop := parent.element.loop) is not None:
+            # These two stay with the item. A task's result of the same name has replaced the item's variable.
+            if name == loop.item_name and parent.loop is not None and instance.element.behavior is not Behavior.SCOPE:
+                return decode_json(parent.loop.items[instance.position])
+            if name in (loop.item_name, loop.own_result_name):
+                return self._tokens.context_of(instance).variables.get(name)
+        return self._tokens.context_of(parent).variables.get(name)
 
     def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
         call = caller.element.call

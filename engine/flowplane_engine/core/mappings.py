@@ -10,7 +10,7 @@ from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, EvaluationError, as_text, check_size, type_name
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.bpmn.graph import Mapping
     from flowplane_engine.feel import Expression
@@ -24,12 +24,12 @@ MAX_RETRIES = 2**31 - 1
 
 
 def apply_mappings(
-    mappings: Sequence[Mapping], context: Context, *, changes_properties: bool = False
+    mappings: Sequence[Mapping], context: Context, read_target: Callable[[str], Any] | None = None
 ) -> dict[str, Any]:
     """Evaluate mappings in their order, each seeing the ones before; return the variables to write.
 
     Whatever is evaluated in the context afterwards sees them too.
-    A target `a.b` makes a new `a`, or, with `changes_properties`, changes one property of the `a` that is there.
+    A target `a.b` makes a new `a`, or changes one property of the `a` that `read_target` returns.
     """
     results: dict[str, Any] = {}
     if not mappings:
@@ -40,10 +40,14 @@ def apply_mappings(
         value = mapping.source.evaluate(context)
         if len(mappings) > FEW_MAPPINGS:
             _count_size(mapping, value, context)
-        if path:
-            before = results.get(name) or (visible.get(name) if changes_properties else None)
-            value = _with_property(before, path, value)
-        results[name] = visible[name] = value
+        if not path:
+            results[name] = visible[name] = value
+        elif read_target is None:
+            results[name] = visible[name] = _with_property(results.get(name), path, value)
+        else:
+            results[name] = _with_property(results[name] if name in results else read_target(name), path, value)
+            # The element may have an `a` of its own, from which the next mapping takes another property.
+            visible[name] = _with_property(visible.get(name), path, value)
     return results
 
 

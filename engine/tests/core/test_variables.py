@@ -1,9 +1,13 @@
 """Variable scopes and the propagation of results."""
 
+from functools import partial
+
+import pytest
 from flowplane_engine.core.instances import NO_VARIABLES
 from tests.bpmn.build import (
     call,
     end,
+    loop,
     message,
     process,
     receive_task,
@@ -109,3 +113,30 @@ def test_restored_scopes_without_variables_share_one_document():
     scenario.start()
     scenario.restore_from_snapshot()
     assert scenario.all_jobs()[0].owner.variables is NO_VARIABLES
+
+
+@pytest.mark.parametrize(
+    ("inputs", "outputs", "expected"),
+    [
+        ({}, {"data.a": "=data.a"}, {"a": 2}),
+        ({}, {"data.a": "=data.a", "data.b": "=data.extra"}, {"a": 2, "b": 3}),
+        ({}, {"data.deep.a": "=data.a"}, {"deep": {"keep": 1, "a": 2}}),
+        ({"data.local": "=1"}, {"data.a": "=5", "data.b": "=data.a"}, {"a": 5, "b": 5}),
+    ],
+)
+@pytest.mark.parametrize("activity", [service_task, partial(call, process_id="called")], ids=["task", "call"])
+def test_a_nested_output_changes_only_its_property_of_the_receiving_variable(activity, inputs, outputs, expected):
+    called = process(start(), service_task("pay"), process_id="called")
+    scenario = Scenario(called, process(start(), activity("pay", inputs=inputs, outputs=outputs)))
+    data = {"keep": 1, "deep": {"keep": 1}}
+    key = scenario.start({"data": data})
+    scenario.complete("pay", {"data": {"a": 2, "extra": 3}})
+    assert scenario.results[key] == {"data": data | expected}
+
+
+def test_a_nested_output_keeps_the_other_properties_of_an_item():
+    each = loop("=[{keep: 1}]", "line", results="all", result="=line")
+    scenario = Scenario(process(start(), service_task("pay", outputs={"line.a": "=line.a"}, loop=each)))
+    key = scenario.start()
+    scenario.complete("pay", {"line": {"a": 2, "extra": 3}})
+    assert scenario.results[key] == {"all": [{"keep": 1, "a": 2}]}
