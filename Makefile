@@ -29,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo
 .PHONY: testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
-.PHONY: bench-product bench-queue bench-engine bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
+.PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
@@ -191,6 +191,9 @@ bench-queue: setup-development ## Compare the queue with bare Celery and procras
 
 bench-engine: setup-servers ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
+
+bench-growth: setup-development ## Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)
+	@cd engine && ../$(BIN)/python -u -m benchmark.growth $(ARGS)
 
 bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
 	@$(BIN)/python -m bench.view $(ARGS)

@@ -13,11 +13,10 @@ import msgspec
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.problems import shorten
-from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import is_interrupted
 from flowplane_engine.core.conditions import holds
+from flowplane_engine.core.documents import NO_VARIABLES, split
 from flowplane_engine.core.events import IncidentReason, LoopEnded, LoopItemCompleted, LoopStarted, Step
-from flowplane_engine.core.instances import NO_VARIABLES
 from flowplane_engine.core.limits import (
     BYTES_FOR_EACH_FLOW,
     MAX_TOKENS_IN_A_SCOPE,
@@ -79,7 +78,7 @@ class AdHocSubprocesses:
     def plan_flow(self, flow: ElementInstance, element: Element, context: Context) -> Callable[[], None] | None:
         """Return an action that gives a flow its own variable for the result."""
         name = _settings(flow).own_result_name
-        if not name or name in documents.split(flow.variables):
+        if not name or name in split(flow.variables):
             return None
         return lambda: self._tokens.write(flow.key, encode_json({name: None}))
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventType
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     ConditionSubscribed,
     Exit,
@@ -20,7 +21,6 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.formats import DECISIONS_FORMAT
 from flowplane_engine.core.instances import (
-    NO_VARIABLES,
     ConditionSubscription,
     MessageSubscription,
     SignalSubscription,

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.variables import BYTES_OF_FULL_EFFORT, split
+from flowplane_engine.core.documents import split
+from flowplane_engine.core.variables import BYTES_OF_FULL_EFFORT
 from flowplane_engine.feel import Context, EvaluationError, decode_json
 from flowplane_engine.feel.values import equals
 
@@ -40,7 +41,7 @@ class VariableChanges:
         self.effort += len(watched) / SUBSCRIPTIONS_OF_FULL_EFFORT
         if not written:
             return
-        before = split(scope.variables)
+        before = self._state.documents.read_fields(scope)
         created = written.keys() - before.keys()
         updated = {name for name in written.keys() - created if self._differs(before[name], written[name])}
         own_names: dict[int, set[str]] = {}
@@ -68,8 +69,8 @@ class VariableChanges:
         """Return whether an instance sees one of a scope's variables, which nearer ones of the same name hide."""
         while names and inner is not scope:
             if inner.key not in own_names:
-                self.effort += len(inner.variables) / BYTES_OF_FULL_EFFORT
-                own_names[inner.key] = set(split(inner.variables))
+                self.effort += len(inner.document) / BYTES_OF_FULL_EFFORT
+                own_names[inner.key] = set(self._state.documents.read_fields(inner))
             names = names - own_names[inner.key]
             assert inner.parent is not None
             inner = inner.parent

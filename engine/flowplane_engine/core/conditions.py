@@ -11,8 +11,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import ConditionScheduled, IncidentReason, Step, WaitEnded
-from flowplane_engine.core.instances import NO_VARIABLES
 from flowplane_engine.core.limits import MAX_START_EFFORT, MAX_TOKENS_IN_A_SCOPE, PAUSE_MS, find_excess
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue

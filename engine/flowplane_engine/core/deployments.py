@@ -188,8 +188,7 @@ class Deployments:
             process = state.latest.get(process_id)
             description = f"with the id {process_id!r}"
         else:
-            versions = (candidate for candidate in state.processes.values() if candidate.id == process_id)
-            process = next((candidate for candidate in versions if candidate.version == version), None)
+            process = state.versions.get((process_id, version))
             description = f"with the id {process_id!r} in version {version}"
         if process is None:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")

@@ -16,6 +16,7 @@ from flowplane_engine.core.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.deployments import Deployed, Deployments
+from flowplane_engine.core.documents import NO_VARIABLES, join
 from flowplane_engine.core.events import (
     ClockSetBack,
     ConditionScheduled,
@@ -33,7 +34,6 @@ from flowplane_engine.core.events import (
 from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.formats import LATEST_FORMAT
 from flowplane_engine.core.instances import (
-    NO_VARIABLES,
     ConditionSubscription,
     Incident,
     Job,
@@ -411,7 +411,9 @@ class Engine:
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
         """Return a job's variables as JSON: all of them, or those named."""
-        return documents.select(documents.visible_document(job.owner), names)
+        if names:
+            return join(documents.select_visible(self.state.documents, job.owner, names))
+        return documents.visible_document(job.owner)
 
     def complete_job(self, key: int, variables: bytes = NO_VARIABLES) -> None:
         """Complete a job with its result and continue the process."""

@@ -16,6 +16,7 @@ from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.ad_hoc import list_results
+from flowplane_engine.core.documents import NO_VARIABLES, merge
 from flowplane_engine.core.events import (
     CompensationStarted,
     Exit,
@@ -26,7 +27,7 @@ from flowplane_engine.core.events import (
     StepPostponed,
     TokenArrived,
 )
-from flowplane_engine.core.instances import NO_VARIABLES, PostponedStep
+from flowplane_engine.core.instances import PostponedStep
 from flowplane_engine.core.limits import (
     MAX_CALL_DEPTH,
     MAX_EFFORT,
@@ -80,6 +81,7 @@ class Execution:
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
         self._effort = 0.0
+        self._last_call = (0, 0)
         self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
             Behavior.PASS: self._plan_pass,
             Behavior.CATCH: lambda *_: None,
@@ -193,9 +195,9 @@ class Execution:
         if job.computed_headers:
             values = {name: value.evaluate(context) for name, value in job.computed_headers.items()}
             computed = {name: as_text(value) for name, value in values.items() if value is not None}
-            headers = documents.merge(job.headers, encode_json(computed))
+            headers = merge(job.headers, encode_json(computed))
         if job.form_id and (form := self._state.resources.latest_forms.get(job.form_id)):
-            headers = documents.merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
+            headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)
 
@@ -252,7 +254,7 @@ class Execution:
                 IncidentReason.PROCESS_NOT_FOUND,
                 f"The process {process_id!r} cannot be called: it has no start event without a trigger.",
             )
-        if _call_depth(instance) >= MAX_CALL_DEPTH:
+        if self._count_calls(instance) >= MAX_CALL_DEPTH:
             raise CannotContinue(
                 IncidentReason.LIMIT,
                 f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
@@ -264,6 +266,17 @@ class Execution:
             self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 
         return start
+
+    def _count_calls(self, instance: ElementInstance) -> int:
+        """Return how many calls lead to a call activity. A recursion counts on from the last one."""
+        last_key, last_depth = self._last_call
+        depth, caller = 0, instance.process_instance.parent
+        while caller is not None and caller.key != last_key:
+            depth, caller = depth + 1, caller.process_instance.parent
+        if caller is not None:
+            depth += 1 + last_depth
+        self._last_call = instance.key, depth
+        return depth
 
     def _plan_throw(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         event = element.event
@@ -313,7 +326,8 @@ class Execution:
         """Finish an inclusive join once no token can reach it any more."""
         assert instance.parent is not None
         upstream = instance.element.upstream
-        if not any(_waits_for(instance, other) for other in instance.parent.children if other.element in upstream):
+        groups = (group for element, group in instance.parent.group_children().items() if element in upstream)
+        if not any(_waits_for(instance, other) for group in groups for other in group.values()):
             self._finish_next(instance)
 
     # Compensation ---------------------------------------------------------------------------------------------------
@@ -438,10 +452,7 @@ class Execution:
         if target.behavior is not Behavior.JOIN:
             self._tokens.enter(parent, target, flow.index)
             return
-        waiting = (child for child in parent.children if child.element is target)
-        join = next((candidate for candidate in waiting if flow.index not in candidate.arrived_flows), None)
-        if join is None:
-            join = self._tokens.place(parent, target, flow.index)
+        join = _find_join(parent, flow) or self._tokens.place(parent, target, flow.index)
         self._tokens.emit(TokenArrived(join.key, flow.index))
         if len(join.arrived_flows) == target.incoming:
             self._finish_next(join)
@@ -449,11 +460,16 @@ class Execution:
             self._tokens.steps.append((join, Step.CONTINUE))
 
 
-def _call_depth(instance: ElementInstance) -> int:
-    depth, caller = 0, instance.process_instance.parent
-    while caller is not None:
-        depth, caller = depth + 1, caller.process_instance.parent
-    return depth
+def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | None:
+    """Return the oldest instance of a flow's gateway that lacks its token. All newer ones lack it too."""
+
+    def lacks_token(join: ElementInstance) -> bool:
+        return flow.index not in join.arrived_flows
+
+    joins = scope.group_children().get(flow.target)
+    if not joins or not lacks_token(next(reversed(joins.values()))):
+        return None
+    return next(filter(lacks_token, joins.values()))
 
 
 def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:

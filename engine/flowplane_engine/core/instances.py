@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from sys import intern
 from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
 
+from flowplane_engine.core.documents import NO_VARIABLES, OpenDocument
+from flowplane_engine.core.topics import discard
+
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.events import IncidentReason, Step
 
 T = TypeVar("T")
 
-NO_VARIABLES = b"{}"
+# Up to this many children are searched one by one.
+FEW_CHILDREN = 16
+# Shared by all missing results, also after a snapshot is loaded.
+_NULL = b"null"
 # Shared by all instances that keep nothing, and never written to.
 NO_INSTANCES: dict[int, ElementInstance] = {}
 
@@ -29,7 +36,7 @@ class LoopProgress:
     def __init__(self, items: Sequence[bytes], results: Sequence[bytes] = (), *, has_ended: bool = False) -> None:
         self.has_ended = has_ended
         self.items = list(items)
-        self.results = list(results) or [b"null"] * len(self.items)
+        self.results = [_NULL if it == _NULL else it for it in results] or [_NULL] * len(self.items)
         self.size_of_results = sum(map(len, self.results))
 
     def set_result(self, index: int, result: bytes) -> None:
@@ -64,17 +71,19 @@ class ElementInstance:
         parent: the instance around it; for a called process the call activity; None for a top-level process instance.
         position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
         entered_children: how many children it has had. In a loop this is the next item.
-        variables: those of this scope, as one JSON document.
+        document: the variables of this scope.
         arrived_flows: at a joining gateway, the flows whose tokens are here.
         first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
         kept: activities that completed in here and can be compensated.
         is_compensating: a completed activity that is active again, to be undone.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.tracing`.
+        child_index: what `group_children` has found among many.
     """
 
     __slots__ = (
         "child_count",
+        "document",
         "element",
         "entered_children",
         "first_child",
@@ -86,7 +95,6 @@ class ElementInstance:
         "position",
         "previous_sibling",
         "rare_fields",
-        "variables",
         "waits",
     )
 
@@ -95,6 +103,7 @@ class ElementInstance:
     kept = _RareField(NO_INSTANCES)
     correlation_key = _RareField("")
     traceparent = _RareField("")
+    child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
         self.key = key
@@ -108,7 +117,7 @@ class ElementInstance:
         self.next_sibling: ElementInstance | None = None
         self.child_count = 0
         self.entered_children = 0
-        self.variables = NO_VARIABLES
+        self.document: bytes | OpenDocument = NO_VARIABLES
         self.waits: tuple[Wait, ...] = ()
         self.is_compensating = False
         self.rare_fields: dict[object, Any] | None = None
@@ -116,6 +125,11 @@ class ElementInstance:
     def __repr__(self) -> str:
         """Show the element, but never its variables."""
         return f"<{self.key} of {self.element}>"
+
+    @property
+    def variables(self) -> bytes:
+        """The variables of this scope as JSON."""
+        return self.document.__bytes__()
 
     @property
     def is_process_instance(self) -> bool:
@@ -149,6 +163,17 @@ class ElementInstance:
             child = child.next_sibling
         return children
 
+    def group_children(self) -> Mapping[Element, OrderedDict[int, ElementInstance]]:
+        """Return the active children by their elements. Among thousands, a gateway must not search for each token."""
+        groups = self.child_index
+        if groups is None:
+            groups = {}
+            for child in self.children:
+                groups.setdefault(child.element, OrderedDict())[child.key] = child
+            if self.child_count > FEW_CHILDREN:
+                self.child_index = groups
+        return groups
+
     def add_child(self, child: ElementInstance) -> None:
         """Add a new child."""
         self.link_child(child)
@@ -163,6 +188,8 @@ class ElementInstance:
             last.next_sibling, child.previous_sibling = child, last
         self.last_child = child
         self.child_count += 1
+        if self.child_count > FEW_CHILDREN and (groups := self.child_index) is not None:
+            groups.setdefault(child.element, OrderedDict())[child.key] = child
 
     def remove_child(self, child: ElementInstance) -> None:
         """Remove a child."""
@@ -177,6 +204,10 @@ class ElementInstance:
             following.previous_sibling = previous
         child.previous_sibling = child.next_sibling = None
         self.child_count -= 1
+        if self.child_count >= FEW_CHILDREN and (groups := self.child_index) is not None:
+            discard(groups, child.element, child.key)
+            if self.child_count == FEW_CHILDREN:
+                self.child_index = None
 
     def keep(self, child: ElementInstance) -> None:
         """Keep a completed activity for its compensation."""
@@ -350,30 +381,3 @@ class PostponedStep(_Wait):
 
 Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
 Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
-
-
-class Message:
-    """A published message. `received_by` lists the processes that it was correlated with."""
-
-    __slots__ = (
-        "correlation_key",
-        "expires_at",
-        "key",
-        "message_id",
-        "name",
-        "received_by",
-        "traceparent",
-        "variables",
-    )
-
-    def __init__(
-        self, key: int, name: str, correlation_key: str, variables: bytes, expires_at: int, message_id: str
-    ) -> None:
-        self.key = key
-        self.name = name
-        self.correlation_key = correlation_key
-        self.variables = variables
-        self.expires_at = expires_at
-        self.message_id = message_id
-        self.received_by: tuple[str, ...] = ()
-        self.traceparent = ""

@@ -6,6 +6,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import EventType
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     IncidentReason,
     JobActivated,
@@ -16,7 +17,7 @@ from flowplane_engine.core.events import (
     Step,
     WaitEnded,
 )
-from flowplane_engine.core.instances import NO_VARIABLES, Job
+from flowplane_engine.core.instances import Job
 from flowplane_engine.core.limits import check_room
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.documents import merge
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.core.variables import merge, visible_document, visible_size
+from flowplane_engine.core.variables import visible_document, visible_size
 
 if TYPE_CHECKING:
     from collections.abc import Sized

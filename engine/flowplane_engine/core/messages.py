@@ -6,6 +6,7 @@ the message by a request. If it has moved on meanwhile, it returns the message f
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.events import (
@@ -16,17 +17,25 @@ from flowplane_engine.core.events import (
     RemoteSubscribed,
     RemoteUnsubscribed,
 )
-from flowplane_engine.core.instances import Message, MessageSubscription
+from flowplane_engine.core.instances import MessageSubscription
 from flowplane_engine.core.limits import find_excess
+from flowplane_engine.core.message_buffer import Message
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverMessage, ReturnMessage, Subscribe
 from flowplane_engine.core.tracing import clean_traceparent
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.topics import Topic
+
+
+# A message that is not kept is offered to this many instances of a process on other partitions, until one takes it.
+MAX_REMOTE_CANDIDATES = 1000
 
 
 class Correlation(NamedTuple):
@@ -54,7 +63,7 @@ class MessageBroker:
             CommandRejected: a message with this id is still kept, or too many processes would get its variables.
         """
         state = self._state
-        earlier = state.message_ids.get((name, correlation_key, message_id))
+        earlier = state.messages.by_id.get((name, correlation_key, message_id))
         if earlier is not None and earlier.expires_at > state.now:
             raise CommandRejected(
                 RejectionCode.ALREADY_EXISTS,
@@ -63,8 +72,8 @@ class MessageBroker:
             )
         # One instance of each process gets it.
         processes = {
-            *(wait.process_id for wait in state.message_subscriptions.get((name, correlation_key), {}).values()),
-            *(wait.process_id for wait in state.remote_subscriptions.get((name, correlation_key), {}).values()),
+            *state.message_subscriptions.by_process((name, correlation_key)),
+            *state.remote_subscriptions.by_process((name, correlation_key)),
             *state.message_starts.get(name, ()),
         }
         message = self._add(
@@ -84,11 +93,12 @@ class MessageBroker:
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
         state, topic = self._state, (name, correlation_key)
-        waiting = {wait.process_id for wait in state.message_subscriptions.get(topic, {}).values()}
-        remote: dict[str, list[int]] = {}
-        for wait in state.remote_subscriptions.get(topic, {}).values():
-            if wait.process_id not in waiting:
-                remote.setdefault(wait.process_id, []).append(wait.key)
+        waiting = set(state.message_subscriptions.by_process(topic))
+        remote = {
+            process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
+            for process_id, keys in state.remote_subscriptions.by_process(topic).items()
+            if process_id not in waiting
+        }
         processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
         if not processes and not remote:
             return Correlation(0, [], [])
@@ -132,13 +142,14 @@ class MessageBroker:
         """
         instance_keys = []
         state, topic = self._state, (message.name, message.correlation_key)
-        subscriptions = list(state.message_subscriptions.get(topic, {}).values())
-        for subscription in subscriptions:
-            if subscription.key in state.waits and subscription.process_id in processes:
-                instance_keys += self._correlate(message, subscription)
-        for remote in list(state.remote_subscriptions.get(topic, {}).values()):
-            if remote.process_id in processes:
-                self._send(message, remote)
+        for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
+            for subscription in subscriptions.values() if process_id in processes else ():
+                if subscription.key in state.waits and (receivers := self._correlate(message, subscription)):
+                    instance_keys += receivers
+                    break
+        for process_id, remote in state.remote_subscriptions.by_process(topic).items():
+            if process_id in processes:
+                self._send(message, next(iter(remote.values())))
         for process_id, start in list(state.message_starts.get(message.name, {}).items()):
             if process_id in processes:
                 instance_keys += self._start_instance(message, start)
@@ -181,25 +192,28 @@ class MessageBroker:
             if home := self._state.find_remote_home(subscription.correlation_key):
                 self._subscribe_at(home, subscription)
                 continue
-            for message in self._buffered(subscription.name, subscription.correlation_key):
+            for message in self._buffered_for(subscription):
                 if subscription.key not in self._state.waits:
                     break
-                self._correlate(message, subscription)
+                if self._correlate(message, subscription) and subscription.is_once:
+                    break
             if tokens.steps:
                 # These may end other subscriptions, which must not use up a message then.
                 return
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
             names = self._state.latest[process_id].start_messages
-            messages = [message for name in names for message in self._buffered(name, correlation_key)]
-            for message in sorted(messages, key=lambda buffered: buffered.key):
-                self._start_instance(message, self._state.message_starts[message.name][process_id])
+            oldest = [it for name in names for it in islice(self._buffered(process_id, (name, correlation_key)), 1)]
+            if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
+                self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
 
-    def _buffered(self, name: str, correlation_key: str) -> list[Message]:
-        kept = self._state.buffered_messages.get((name, correlation_key))
-        if not kept:
-            return []
-        return [message for message in kept.values() if message.expires_at > self._state.now]
+    def _buffered(self, process_id: str, topic: Topic) -> Iterator[Message]:
+        return (it for it in self._state.messages.list_new_for(process_id, topic) if it.expires_at > self._state.now)
+
+    def _buffered_for(self, subscription: MessageSubscription | Subscribe) -> Iterable[Message]:
+        """Return the messages for a new subscription. One that takes a single message must not read further."""
+        messages = self._buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
+        return messages if subscription.is_once else list(messages)
 
     # On the partition of the instance ---------------------------------------------------------------------------------
 
@@ -217,7 +231,7 @@ class MessageBroker:
     def subscribe(self, subscription: Subscribe) -> None:
         """Add the subscription of an instance on another partition, and send it the buffered messages."""
         self._tokens.emit(RemoteSubscribed(subscription))
-        for message in self._buffered(subscription.name, subscription.correlation_key):
+        for message in self._buffered_for(subscription):
             if self._send(message, subscription) and subscription.is_once:
                 break
 

@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import snapshot_rows as rows
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import RemoteSubscribed
 from flowplane_engine.core.instances import (
-    NO_VARIABLES,
     ConditionSubscription,
     ElementInstance,
     Incident,
     Job,
     LoopProgress,
-    Message,
     MessageSubscription,
     PostponedStep,
     SignalSubscription,
     Timer,
 )
+from flowplane_engine.core.message_buffer import Message
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.state import State
 
@@ -162,7 +162,7 @@ def load_state(data: bytes) -> State:
     for m in rows.unpack(tables.messages, rows.MESSAGES):
         message = Message(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
         message.received_by, message.traceparent = m.received_by, m.traceparent
-        state.messages[m.key] = message
+        state.messages.add(message)
     state.last_key, state.now, state.started_by_hour = tables.last_key, tables.now, tables.started_by_hour
     state.restore_indexes()
     return state
@@ -176,7 +176,7 @@ def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
         instance = ElementInstance(row.key, _element(state, row.process_key, row.element), parent)
         if row.variables != NO_VARIABLES:
             # All instances without variables share one empty document.
-            instance.variables = row.variables
+            instance.document = row.variables
         instance.position = row.position
         instance.entered_children, instance.arrived_flows = row.entered_children, row.arrived_flows
         instance.is_compensating, instance.correlation_key = row.is_compensating, row.correlation_key

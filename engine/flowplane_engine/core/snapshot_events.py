@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core import events as e
 from flowplane_engine.core import snapshot_rows as rows
-from flowplane_engine.core.instances import NO_VARIABLES
+from flowplane_engine.core.documents import NO_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

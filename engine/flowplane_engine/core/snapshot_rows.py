@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import msgspec
 
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, Step
-from flowplane_engine.core.instances import NO_VARIABLES
 from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
 
 if TYPE_CHECKING:

@@ -8,38 +8,37 @@ from __future__ import annotations
 
 import heapq
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.documents import OpenDocuments
 from flowplane_engine.core.instances import (
     ConditionSubscription,
     ElementInstance,
     Incident,
     Job,
     LoopProgress,
-    Message,
     MessageSubscription,
     PostponedStep,
     SignalSubscription,
     Timer,
     Wait,
 )
+from flowplane_engine.core.message_buffer import Message, MessageBuffer
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
 from flowplane_engine.core.resources import Resources
+from flowplane_engine.core.topics import Subscriptions, discard
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.requests import Subscribe
-
-_Name = TypeVar("_Name")
-_Entries = TypeVar("_Entries", bound=dict[int, Any])
 
 HOUR_MS = 3_600_000
 # A little over a year. Billing reads the counts much sooner.
@@ -65,26 +64,24 @@ class State:
         self.latest: dict[str, Process] = {}
         self.instances: dict[int, ElementInstance] = {}
         self.waits: dict[int, Wait] = {}
-        self.messages: dict[int, Message] = {}
+        self.messages = MessageBuffer()
+        self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
         # For each other partition: the requests for it, and the number of its last request that took effect here.
         self.outboxes = {other: Outbox() for other in range(1, partitions + 1) if other != partition}
         self.received = dict.fromkeys(self.outboxes, 0)
         # Instances on other partitions that wait for messages of this one, by name and correlation key.
-        self.remote_subscriptions: dict[tuple[str, str], dict[int, Subscribe]] = {}
+        self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
 
         # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
         self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
         self.user_tasks: dict[int, Job] = {}
-        self.message_subscriptions: dict[tuple[str, str], dict[int, MessageSubscription]] = {}
+        self.versions: dict[tuple[str, int], Process] = {}
+        self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions()
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
         # By each scope whose variables they see, so that a write need not search the instances in its scope.
         self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
-        # By name and correlation key.
-        self.buffered_messages: dict[tuple[str, str], dict[int, Message]] = {}
-        # Name, correlation key and the client's id -> the last message with them.
-        self.message_ids: dict[tuple[str, str, str], Message] = {}
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
@@ -137,17 +134,17 @@ class State:
             e.StepPostponed: self._postpone_step,
             e.WaitEnded: self._end_wait,
             e.MessagePublished: self._publish_message,
-            e.MessageCorrelated: self._correlate_message,
-            e.MessageExpired: self._expire_message,
+            e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
+            e.MessageExpired: lambda event: self.messages.remove(event.key),
             e.ClockSetBack: self._set_clock_back,
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
             e.RequestSent: self._send_request,
             e.RequestReceived: self._receive_request,
             e.RequestsDelivered: self._drop_requests,
-            e.RemoteSubscribed: self._add_remote_subscription,
+            e.RemoteSubscribed: lambda event: self.remote_subscriptions.add(event.subscription),
             e.RemoteUnsubscribed: self._remove_remote_subscription,
-            e.MessageReturned: self._return_message,
+            e.MessageReturned: lambda event: self.messages.mark_returned(event.key, event.process_id),
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
         }
@@ -174,7 +171,7 @@ class State:
         if (previous := self.latest.get(process.id)) is not None:
             for name in previous.start_messages:
                 del self.message_starts[name][process.id]
-        self.processes[process.key] = self.latest[process.id] = process
+        self.processes[process.key] = self.latest[process.id] = self.versions[process.id, process.version] = process
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
         for name, index in start_messages.items():
@@ -221,6 +218,8 @@ class State:
             del self.waits[wait.key]
             self._remove_from_index(wait)
         instance.waits = ()
+        if not isinstance(instance.document, bytes):
+            self.documents.close(instance)
         if instance.correlation_key:
             self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
         parent = instance.parent
@@ -236,7 +235,7 @@ class State:
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance = self.instances[event.key]
-        instance.variables = documents.merge(instance.variables, event.variables)
+        self.documents.write(instance, event.variables)
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         self.instances[event.key].loop = LoopProgress(documents.split_list(event.items))
@@ -265,7 +264,7 @@ class State:
         if instance.correlation_key:
             del self.locked_keys[instance.element.process.id, instance.correlation_key]
             self.locked_keys[element.process.id, instance.correlation_key] = instance.key
-        instance.element = element
+        instance.element, instance.child_index = element, None
 
     # What instances wait for ----------------------------------------------------------------------------------------
 
@@ -285,13 +284,13 @@ class State:
                 self._hide_job(wait)
                 self.user_tasks.pop(wait.key, None)
             case MessageSubscription():
-                _discard(self.message_subscriptions, (wait.name, wait.correlation_key), wait.key)
+                self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
-                _discard(self.signal_subscriptions, wait.name, wait.key)
+                discard(self.signal_subscriptions, wait.name, wait.key)
             case ConditionSubscription():
                 for scope in documents.scopes_of(wait.owner):
                     by_condition = self.condition_subscriptions[scope.key]
-                    _discard(by_condition, wait.condition, wait.key)
+                    discard(by_condition, wait.condition, wait.key)
                     if not by_condition:
                         del self.condition_subscriptions[scope.key]
 
@@ -339,7 +338,7 @@ class State:
         self.ready_jobs.setdefault(job.type, OrderedDict())[job.key] = job
 
     def _hide_job(self, job: Job) -> None:
-        _discard(self.ready_jobs, job.type, job.key)
+        discard(self.ready_jobs, job.type, job.key)
 
     def _start_timer(self, event: e.TimerStarted) -> None:
         owner = self.instances[event.owner_key]
@@ -358,8 +357,7 @@ class State:
         element = _element_of(owner, event.element)
         subscription = MessageSubscription(event.key, owner, element, event.name, event.correlation_key)
         self._add_wait(subscription)
-        index = self.message_subscriptions.setdefault((event.name, event.correlation_key), {})
-        index[event.key] = subscription
+        self.message_subscriptions.add(subscription)
 
     def _subscribe_to_signal(self, event: e.SignalSubscribed) -> None:
         owner = self.instances[event.owner_key]
@@ -400,29 +398,8 @@ class State:
             event.key, event.name, event.correlation_key, event.variables, event.expires_at, event.message_id
         )
         message.traceparent = event.traceparent
-        self.messages[event.key] = message
-        self._index_message(message)
+        self.messages.add(message)
         self._add_due(event.expires_at, event.key)
-
-    def _correlate_message(self, event: e.MessageCorrelated) -> None:
-        message = self.messages[event.key]
-        message.received_by = (*message.received_by, event.process_id)
-
-    def _return_message(self, event: e.MessageReturned) -> None:
-        message = self.messages[event.key]
-        message.received_by = tuple(other for other in message.received_by if other != event.process_id)
-
-    def _expire_message(self, event: e.MessageExpired) -> None:
-        message = self.messages.pop(event.key)
-        _discard(self.buffered_messages, (message.name, message.correlation_key), event.key)
-        full_id = message.name, message.correlation_key, message.message_id
-        if self.message_ids.get(full_id) is message:
-            del self.message_ids[full_id]
-
-    def _index_message(self, message: Message) -> None:
-        self.buffered_messages.setdefault((message.name, message.correlation_key), {})[message.key] = message
-        if message.message_id:
-            self.message_ids[message.name, message.correlation_key, message.message_id] = message
 
     # Other partitions -------------------------------------------------------------------------------------------------
 
@@ -436,12 +413,8 @@ class State:
     def _drop_requests(self, event: e.RequestsDelivered) -> None:
         self.outboxes[event.receiver].drop_through(event.number)
 
-    def _add_remote_subscription(self, event: e.RemoteSubscribed) -> None:
-        remote = event.subscription
-        self.remote_subscriptions.setdefault((remote.name, remote.correlation_key), {})[remote.key] = remote
-
     def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
-        _discard(self.remote_subscriptions, (event.name, event.correlation_key), event.key)
+        self.remote_subscriptions.remove((event.name, event.correlation_key), event.key)
 
     # Due items --------------------------------------------------------------------------------------------------------
 
@@ -481,8 +454,7 @@ class State:
                     if wait.type == NATIVE_USER_TASK_TYPE:
                         self.user_tasks[wait.key] = wait
                 case MessageSubscription():
-                    index = self.message_subscriptions.setdefault((wait.name, wait.correlation_key), {})
-                    index[wait.key] = wait
+                    self.message_subscriptions.add(wait)
                 case SignalSubscription():
                     self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
                 case ConditionSubscription():
@@ -490,8 +462,6 @@ class State:
         for instance in self.instances.values():
             if instance.correlation_key:
                 self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
-        for message in self.messages.values():
-            self._index_message(message)
         self.rebuild_due()
 
 
@@ -499,10 +469,3 @@ def _element_of(owner: ElementInstance, index: int) -> Element:
     element = owner.element.process.elements[index]
     assert element is not None
     return element
-
-
-def _discard(index: dict[_Name, _Entries], name: _Name, key: int) -> None:
-    """Remove an entry from an index, and drop its name if no entries remain."""
-    entries = index.get(name)
-    if entries is not None and entries.pop(key, None) is not None and not entries:
-        del index[name]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.changes import VariableChanges
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     ElementEntered,
     ElementLeft,
@@ -25,7 +26,7 @@ from flowplane_engine.core.events import (
     VariablesSet,
     WaitEnded,
 )
-from flowplane_engine.core.instances import NO_VARIABLES, ConditionSubscription, Incident, MessageSubscription
+from flowplane_engine.core.instances import ConditionSubscription, Incident, MessageSubscription
 from flowplane_engine.core.requests import Unsubscribe
 from flowplane_engine.feel import Context
 
@@ -73,7 +74,7 @@ class Tokens:
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
         self.sent_requests = 0
-        self._reader = documents.VariableReader()
+        self._reader = documents.VariableReader(state.documents)
         # The contexts created since the effort was last counted.
         self.contexts: list[Context] = []
         self._effort = 0.0
@@ -179,11 +180,8 @@ class Tokens:
                 self.released_keys.append((instance.element.process.id, instance.correlation_key))
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
             # Its token may have been the last that such a gateway waited for. Of each, the oldest instance is next.
-            oldest: dict[Element, ElementInstance] = {}
-            for child in parent.children:
-                if child.element.upstream:
-                    oldest.setdefault(child.element, child)
-            self.steps.extend((join, Step.CONTINUE) for join in oldest.values())
+            oldest = (next(iter(it.items())) for element, it in parent.group_children().items() if element.upstream)
+            self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
 
     def terminate(self, instance: ElementInstance, *, ends_scope: bool = False) -> None:
         """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`."""
@@ -212,7 +210,7 @@ class Tokens:
 
     def distribute(self, instance: ElementInstance, variables: bytes) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
-        for scope, patch in list(documents.distribute(instance, variables)):
+        for scope, patch in list(documents.distribute(self.state.documents, instance, variables)):
             self.write(scope.key, patch)
 
     def raise_incident(

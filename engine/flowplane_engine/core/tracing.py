@@ -10,7 +10,7 @@ import re
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core import variables as documents
+from flowplane_engine.core.documents import merge, split
 
 if TYPE_CHECKING:
     from flowplane_engine.core.instances import Job
@@ -53,7 +53,7 @@ class Tracer:
     def choose_traceparent(self, key: int, variables: bytes, header: str) -> str:
         """Return what a new top-level instance stores. The variable wins, because clients send the header unasked."""
         if b'"traceparent"' in variables:
-            variable = bytes(documents.split(variables).get("traceparent", b""))
+            variable = bytes(split(variables).get("traceparent", b""))
             if given := clean_traceparent(variable.decode().strip('"')):
                 return given
         if header and (given := clean_traceparent(header)):
@@ -69,7 +69,7 @@ class Tracer:
         else:
             trace_id, flags = self._derive_trace_id(job.owner.root.key), "00"
         header = f'{{"traceparent":"00-{trace_id}-{self.derive_span_id(job.owner.key)}-{flags}"}}'
-        return documents.merge(job.headers, header.encode())
+        return merge(job.headers, header.encode())
 
     def _derive_trace_id(self, key: int) -> str:
         return blake2b(b"%b%d" % (self._origin, key), digest_size=16).hexdigest()

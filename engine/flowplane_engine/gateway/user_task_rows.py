@@ -7,8 +7,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.core.documents import split
 from flowplane_engine.core.user_tasks import decode_headers
-from flowplane_engine.core.variables import scopes_of, split
+from flowplane_engine.core.variables import scopes_of
 from flowplane_engine.feel import EvaluationError
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.filters import (

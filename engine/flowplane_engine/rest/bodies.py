@@ -8,7 +8,7 @@ from typing import Annotated, Final, TypeAlias, TypeVar
 
 import msgspec
 
-from flowplane_engine.core.variables import split
+from flowplane_engine.core.documents import split
 from flowplane_engine.gateway.arguments import check_tenant, invalid_argument, read_variables
 
 # Keys are sent as strings, and numbers work too.

@@ -159,8 +159,8 @@ def indexes(state):
         "conditions": {
             key: sorted(map(sorted, entries.values())) for key, entries in state.condition_subscriptions.items()
         },
-        "kept": {name: sorted(entries) for name, entries in state.buffered_messages.items()},
-        "ids": {name: message.key for name, message in state.message_ids.items()},
+        "kept": {name: sorted(entries) for name, entries in state.messages.by_topic.items()},
+        "ids": {name: message.key for name, message in state.messages.by_id.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
         "locked": state.locked_keys,
     }

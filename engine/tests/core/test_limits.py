@@ -227,7 +227,7 @@ def test_calls_that_double_forever_are_stopped(monkeypatch):
     assert "More than 5,000 elements are active" in scenario.problems()[0]
 
 
-@pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..100000 return i)", 0), ("=1", 3)])
+@pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..100000 return i)", 0), ("=a", 3)])
 @pytest.mark.product
 def test_costly_steps_are_postponed_sooner(script, megabytes):
     scenario = Recorder(process(start(), *(script_task(f"step-{number}", script, "n") for number in range(20))))

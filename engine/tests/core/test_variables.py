@@ -3,7 +3,7 @@
 from functools import partial
 
 import pytest
-from flowplane_engine.core.instances import NO_VARIABLES
+from flowplane_engine.core.documents import NO_VARIABLES
 from tests.bpmn.build import (
     call,
     end,

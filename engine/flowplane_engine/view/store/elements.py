@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core import events as e
-from flowplane_engine.core.variables import split
+from flowplane_engine.core.documents import split
 from flowplane_engine.view.store.definitions import Definitions, Role
 from flowplane_engine.view.store.end_order import EndOrder
 from flowplane_engine.view.store.tallies import Change, Tallies

@@ -1,0 +1,45 @@
+"""`make bench-growth`: the CPU time of the engine's core for each collection that a user can grow, at 1x and 10x."""
+
+from __future__ import annotations
+
+import gc
+import sys
+import time
+from collections.abc import Callable
+from typing import Final
+
+from tests.core.growth import CASES
+
+GOAL: Final = 12
+ROUNDS: Final = 5
+
+
+def measure(work: Callable[[int], None], count: int) -> float:
+    """Return the CPU seconds of one run."""
+    gc.collect()
+    started_at = time.process_time()
+    work(count)
+    return time.process_time() - started_at
+
+
+def main() -> None:
+    """Print a table of the cases whose names contain an argument, or of all."""
+    # As in a node.
+    gc.set_threshold(50_000, 20, 100)
+    sys.stdout.write(f"| collection | items | ms | ms at 10x | ratio | at most {GOAL} |\n|---|---|---|---|---|---|\n")
+    for name, (work, count) in CASES.items():
+        if any(word in name for word in sys.argv[1:] or [""]):
+            # Ten short runs meet as much of the machine's noise as one long run.
+            rounds = [
+                (sum(measure(work, count) for _ in range(10)) / 10, measure(work, 10 * count)) for _ in range(ROUNDS)
+            ]
+            small, large = sorted(rounds, key=lambda times: times[1] / times[0])[ROUNDS // 2]
+            ratio = large / small
+            verdict = "met" if ratio <= GOAL else f"missed by {ratio / GOAL - 1:.0%}"
+            sys.stdout.write(
+                f"| {name} | {count:,} | {small * 1000:.0f} | {large * 1000:.0f} | {ratio:.1f} | {verdict} |\n"
+            )
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,72 @@
+"""Messages and their subscriptions by topic: a name and a correlation key.
+
+Most topics have one entry. One with thousands gets a queue for each process when that is first asked for, so that
+neither a message nor a subscription has to look at all of them.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeAlias, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+Topic: TypeAlias = tuple[str, str]
+FEW_ENTRIES: Final = 8
+
+
+class _Subscription(Protocol):
+    key: int
+    name: str
+    correlation_key: str
+
+    @property
+    def process_id(self) -> str: ...
+
+
+_S = TypeVar("_S", bound=_Subscription)
+_Name = TypeVar("_Name")
+_Entries = TypeVar("_Entries", bound=dict[int, Any])
+
+
+class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
+    """The subscriptions of each topic, by their keys. Only `add` and `remove` change them."""
+
+    def __init__(self) -> None:
+        self._queues: dict[Topic, dict[str, OrderedDict[int, _S]]] = {}
+
+    def add(self, subscription: _S) -> None:
+        """Add a subscription after the others of its topic."""
+        topic = subscription.name, subscription.correlation_key
+        self.setdefault(topic, {})[subscription.key] = subscription
+        if (queues := self._queues.get(topic)) is not None:
+            queues.setdefault(subscription.process_id, OrderedDict())[subscription.key] = subscription
+
+    def remove(self, topic: Topic, key: int) -> None:
+        """Remove a subscription if it is there."""
+        discard(self, topic, key)
+        if (queues := self._queues.get(topic)) is not None:
+            # A migration may have changed its process.
+            for process_id in list(queues):
+                discard(queues, process_id, key)
+            if not queues:
+                del self._queues[topic]
+
+    def by_process(self, topic: Topic) -> Mapping[str, OrderedDict[int, _S]]:
+        """Return a topic's subscriptions for each process. The oldest come first, in both."""
+        queues = self._queues.get(topic)
+        if queues is None:
+            queues, subscriptions = {}, self.get(topic, {})
+            for subscription in subscriptions.values():
+                queues.setdefault(subscription.process_id, OrderedDict())[subscription.key] = subscription
+            if len(subscriptions) > FEW_ENTRIES:
+                self._queues[topic] = queues
+        return dict(sorted(queues.items(), key=lambda item: next(iter(item[1]))))
+
+
+def discard(index: dict[_Name, _Entries], name: _Name, key: int) -> None:
+    """Remove an entry from an index, and drop its name if no entries remain."""
+    entries = index.get(name)
+    if entries is not None and entries.pop(key, None) is not None and not entries:
+        del index[name]
