@@ -104,9 +104,9 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     folder.open()
     if started is not None:
         write_inherited(folder.path, requested.timeline, started)
-    folder.raise_format(max((state.format for state in states.values()), default=1))
+    folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
     for partition, state in states.items():
-        folder.snapshots_of(partition).save(state.position, state.content)
+        folder.snapshots_of(partition).save(state.position, state.engine.list_tables)
     try:
         # A cluster's nodes create its logs together, once they run.
         if not layout.is_cluster:
@@ -137,10 +137,7 @@ async def _load(
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     lowest = int(settings.layout.is_cluster)
     states = {
-        partition: SavedState(
-            max(replay.position, lowest), replay.engine.snapshot(), replay.engine.state.now, replay.engine.state.format
-        )
-        for partition, replay in replays.items()
+        partition: SavedState(max(replay.position, lowest), replay.engine) for partition, replay in replays.items()
     }
     return states, count_started(replay.engine.state for replay in replays.values())
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.snapshot_rows import Tables, read_tables
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.salvage import skip_lost_keys
+from flowplane_engine.node.salvage import count_lost_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,16 +41,16 @@ class KeptState:
         self._files = files
         self._snapshots = snapshots
         self._log = log
-        self._state = b""
+        self._state: Callable[[], Tables] | None = None
         self._salvaging = asyncio.Lock()
 
     def keep(self, engine: Engine) -> None:
-        """Save the state in memory, unless a file from before a restart goes further."""
+        """Save the state in memory, unless a file from before a restart goes further. The engine must not change."""
         position, earlier = self._log.last_position, self._files.load_newest()
         if earlier is not None and earlier.position > position:
-            self.position, self._state = earlier.position, earlier.state
+            self.position, self._state = earlier.position, partial(read_tables, earlier.state)
             return
-        self.position, self._state = position, engine.snapshot()
+        self.position, self._state = position, engine.list_tables
         try:
             self._files.save(position, self._state)
         except OSError as error:
@@ -62,7 +64,7 @@ class KeptState:
                 async with self._salvaging:
                     if await self._log.has_last_record():
                         logger.info("log_continues partition=%d", self._log.partition)
-                        self.position, self._state = None, b""
+                        self.position, self._state = None, None
                         return
 
     async def salvage(self, highest_position: int) -> None:
@@ -76,12 +78,18 @@ class KeptState:
             if self.position is None or await self._log.has_last_record():
                 return
             known = max(highest_position, await self._log.find_end())
-            engine = Engine.restore(self._state)
-            skip_lost_keys(engine.state, known - self.position)
+            assert self._state is not None
+            state = partial(_skip_keys, self._state, count_lost_keys(known - self.position))
             position = known + _SKIPPED_POSITIONS
             # First the snapshot: if the node dies now, it finds the log too short again, and keeps this state.
-            self._snapshots.save(position, engine.snapshot())
-            self.position, self._state = position, engine.snapshot()
+            self._snapshots.save(position, state)
+            self.position, self._state = position, state
             self._log.continue_after(position)
             await self._log.start(replaces=True)
             logger.warning("log_salvaged partition=%d position=%d", self._log.partition, position)
+
+
+def _skip_keys(list_tables: Callable[[], Tables], count: int) -> Tables:
+    tables = list_tables()
+    tables.last_key += count
+    return tables

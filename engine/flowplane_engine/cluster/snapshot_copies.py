@@ -5,16 +5,17 @@ from __future__ import annotations
 import logging
 import secrets
 from contextlib import suppress
+from itertools import count
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.snapshots import SnapshotDamaged, parse_snapshot
+from flowplane_engine.node.snapshots import SnapshotDamaged
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from flowplane_engine.cluster.calls import PeerCalls
     from flowplane_engine.cluster.heartbeats import Heartbeat, Peers
@@ -64,20 +65,17 @@ class SnapshotCopies:
         peer = secrets.choice(able)
         position = peer.replicas[replica.id].snapshot_position
         try:
-            content = await self._download(peer, replica.id, position)
-            snapshot = parse_snapshot(memoryview(content), position, f"the snapshot of node {peer.node_id}")
-            replica.snapshots.save(position, snapshot.state)
+            with replica.snapshots.receive(position) as add:
+                await self._download(peer, replica.id, position, add)
         except (NotLeader, Unavailable, SnapshotDamaged, OSError) as error:
             logger.warning("snapshot_not_copied partition=%d reason=%s", replica.id, describe_failure(error))
             return False
         logger.info("snapshot_copied partition=%d position=%d node=%d", replica.id, position, peer.node_id)
         return True
 
-    async def _download(self, peer: Heartbeat, partition: int, position: int) -> bytearray:
-        content = bytearray()
-        while True:
-            request = msgspec.msgpack.encode(_PieceRequest(partition, position, len(content)))
-            piece = await self._calls.ask(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS)
-            content += piece
+    async def _download(self, peer: Heartbeat, partition: int, position: int, add: Callable[[bytes], None]) -> None:
+        for offset in count(0, _PIECE_BYTES):
+            request = msgspec.msgpack.encode(_PieceRequest(partition, position, offset))
+            add(piece := await self._calls.ask(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS))
             if len(piece) < _PIECE_BYTES:
-                return content
+                return

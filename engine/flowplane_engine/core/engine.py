@@ -8,6 +8,7 @@ node drops the engine and reads the log again.
 from __future__ import annotations
 
 import heapq
+from io import BytesIO
 from typing import TYPE_CHECKING, assert_never
 
 from flowplane_engine.core import requests, user_tasks
@@ -47,7 +48,8 @@ from flowplane_engine.core.messages import Correlation, MessageBroker
 from flowplane_engine.core.migration import Migrator
 from flowplane_engine.core.modification import Modification, Modifier, check_can_end, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.snapshot import load_state, save_state
+from flowplane_engine.core.snapshot import list_tables, load_state
+from flowplane_engine.core.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
 from flowplane_engine.dmn.evaluation import evaluate
@@ -140,12 +142,17 @@ class Engine:
         for event in events:
             self.state.apply(event)
 
+    def list_tables(self) -> Tables:
+        """Return the state, to be written in pieces."""
+        return list_tables(self.state)
+
     def snapshot(self) -> bytes:
-        """Return the whole state."""
-        return save_state(self.state)
+        """Return the whole state at once, which takes as much memory again."""
+        write_tables(self.list_tables(), file := BytesIO())
+        return file.getvalue()
 
     @classmethod
-    def restore(cls, data: bytes) -> Engine:
+    def restore(cls, data: bytes | memoryview) -> Engine:
         """Return an engine with the state of a snapshot."""
         return cls(load_state(data))
 

@@ -35,45 +35,39 @@ if TYPE_CHECKING:
 # Save -----------------------------------------------------------------------------------------------------------------
 
 
-def save_state(state: State) -> bytes:
-    """Return the state as bytes."""
-    return rows.encode(
-        rows.Tables(
-            state.partition,
-            state.last_key,
-            state.now,
-            state.started_by_hour,
-            # Their files are large.
-            rows.pack(
-                (
-                    rows.ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)
-                    for p in state.processes.values()
-                ),
-                rows_in_a_block=1,
-            ),
-            rows.pack(chain.from_iterable(_instance_rows(state, instance) for instance in state.instances.values())),
-            rows.pack(map(_wait_row, state.waits.values())),
-            rows.pack(
-                rows.MessageRow(
-                    m.key,
-                    m.name,
-                    m.correlation_key,
-                    m.variables,
-                    m.expires_at,
-                    m.message_id,
-                    m.received_by,
-                    m.traceparent,
-                )
-                for m in state.messages.values()
-            ),
-            [
-                rows.PartitionRow(other, state.received[other], outbox.sent, list(outbox.pending))
-                for other, outbox in state.outboxes.items()
-            ],
-            rows.pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
-            state.format,
-            list(state.resources.by_key.values()),
-        )
+def list_tables(state: State) -> rows.Tables:
+    """Return the state for `write_tables`. It must not change until it is written."""
+    return rows.Tables(
+        state.partition,
+        state.last_key,
+        state.now,
+        state.started_by_hour,
+        rows.pack(
+            rows.ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)
+            for p in state.processes.values()
+        ),
+        rows.pack(chain.from_iterable(_instance_rows(state, instance) for instance in state.instances.values())),
+        rows.pack(map(_wait_row, state.waits.values())),
+        rows.pack(
+            rows.MessageRow(
+                m.key,
+                m.name,
+                m.correlation_key,
+                m.variables,
+                m.expires_at,
+                m.message_id,
+                m.received_by,
+                m.traceparent,
+            )
+            for m in state.messages.values()
+        ),
+        [
+            rows.PartitionRow(other, state.received[other], outbox.sent, list(outbox.pending))
+            for other, outbox in state.outboxes.items()
+        ],
+        rows.pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
+        state.format,
+        list(state.resources.by_key.values()),
     )
 
 
@@ -136,7 +130,7 @@ def _wait_row(wait: Wait) -> rows.WaitRow:
 # Load -----------------------------------------------------------------------------------------------------------------
 
 
-def load_state(data: bytes) -> State:
+def load_state(data: bytes | memoryview) -> State:
     """Return the state that was saved."""
     tables = rows.read_tables(data)
     state = State(tables.partition, len(tables.other_partitions) + 1)

@@ -1,26 +1,32 @@
 """The layout of a snapshot.
 
-Rows are arrays, as events are: new fields come last, with a default. They are packed and read in blocks, so that the
-rows never need much memory beside the state itself.
+Rows are arrays, as events are: new fields come last, with a default. They are written and read in blocks, so that
+they never need much memory beside the state itself.
 """
 
 from __future__ import annotations
 
-from itertools import islice
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+import mmap
+import struct
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, BinaryIO, TypeAlias, TypeVar, cast
 
 import msgspec
+from msgspec.structs import astuple
 
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, Step
 from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable
 
 _T = TypeVar("_T")
 
-_ROWS_IN_A_BLOCK = 1000
+_BLOCK_BYTES = 128 * 1024
+# MessagePack's head of a list, with the widest count, so that it can be filled in afterwards.
+_LIST_HEAD = struct.Struct(">BI")
+_LIST_TAG = 0xDD
 
 
 class _Row(msgspec.Struct, array_like=True, gc=False, omit_defaults=True):
@@ -158,7 +164,7 @@ class PartitionRow(_Row):
 
 
 class Tables(_Row):
-    """The state. Each table is a list of blocks, which are read without being copied."""
+    """The state. Each table is a list of blocks, which are read without being copied, or made by `pack`."""
 
     partition: int
     last_key: int
@@ -174,7 +180,8 @@ class Tables(_Row):
     resources: list[AddResource] = []
 
 
-encode = msgspec.msgpack.Encoder().encode
+_encoder = msgspec.msgpack.Encoder()
+_split_block = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 read_tables = msgspec.msgpack.Decoder(Tables).decode
 PROCESSES = msgspec.msgpack.Decoder(list[ProcessRow])
 INSTANCES = msgspec.msgpack.Decoder(list[InstanceRow])
@@ -183,16 +190,51 @@ MESSAGES = msgspec.msgpack.Decoder(list[MessageRow])
 REMOTE_SUBSCRIPTIONS = msgspec.msgpack.Decoder(list[Subscribe])
 
 
-def pack(rows: Iterable[object], rows_in_a_block: int = _ROWS_IN_A_BLOCK) -> list[memoryview]:
-    """Return the blocks of a table."""
-    remaining = iter(rows)
-    blocks = []
-    while block := list(islice(remaining, rows_in_a_block)):
-        blocks.append(memoryview(encode(block)))
-    return blocks
+def pack(rows: Iterable[object]) -> list[memoryview]:
+    """Return a table for `write_tables`, which makes its blocks one at a time."""
+    return cast("list[memoryview]", _make_blocks(rows))
+
+
+def _make_blocks(rows: Iterable[object]) -> Iterator[bytes]:
+    block, count = bytearray(), 0
+    for row in rows:
+        _encoder.encode_into(row, block, -1)
+        count += 1
+        if len(block) >= _BLOCK_BYTES:
+            yield _LIST_HEAD.pack(_LIST_TAG, count) + block
+            block, count = bytearray(), 0
+    if count:
+        yield _LIST_HEAD.pack(_LIST_TAG, count) + block
+
+
+def write_tables(tables: Tables, file: BinaryIO) -> None:
+    """Write the state in pieces. The file must be able to seek."""
+    _write_list(astuple(tables), file)
+
+
+def _write_list(values: Iterable[object], file: BinaryIO) -> None:
+    start, count = file.tell(), 0
+    file.write(bytes(_LIST_HEAD.size))
+    for value in values:
+        count += 1
+        if isinstance(value, PartitionRow):
+            _write_list(astuple(value), file)
+        elif isinstance(value, list | Iterator):
+            _write_list(value, file)
+        else:
+            file.write(_encoder.encode(value))
+    end = file.tell()
+    file.seek(start)
+    file.write(_LIST_HEAD.pack(_LIST_TAG, count))
+    file.seek(end)
 
 
 def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
     """Yield the rows of a table."""
     for block in blocks:
-        yield from decoder.decode(block)
+        # Before release 1.7.0, a block had a thousand rows of any size.
+        for piece in _make_blocks(_split_block(block)) if len(block) > 8 * _BLOCK_BYTES else (block,):
+            yield from decoder.decode(piece)
+            if isinstance(block.obj, mmap.mmap):
+                # The pages that were read would count as this process's memory.
+                block.obj.madvise(mmap.MADV_DONTNEED)

@@ -1,7 +1,7 @@
 """Writes a snapshot in a separate process, so that no caller waits for it.
 
-The process is a fork: it has the state as of that moment, while the node continues. It takes memory only for what
-the node changes meanwhile.
+The process is a fork: it has the state as of that moment, while the node continues. It takes memory for what the
+node changes meanwhile, and for each page in which it reads an object, because that changes the count of references.
 """
 
 from __future__ import annotations

@@ -7,14 +7,25 @@ import mmap
 import os
 import time
 from enum import StrEnum
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
+    from flowplane_engine.node.background import BackgroundWork
     from flowplane_engine.node.disk import DataDisk
 
 # The remainder lets running instances continue.
 LOW_MEMORY_SHARE: Final = 0.8
 _CHECK_SECONDS: Final = 0.2
+_MEGABYTE: Final = 1024 * 1024
+# While memory is full, running instances may still grow into this much.
+_RESERVE_BYTES: Final = 16 * _MEGABYTE
+# A worker's small result always fits, or no instance could finish.
+_MIN_GROWTH_BYTES: Final = 1024
+# The log server and the view.
+_OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
+# Requests that are being read, and batches or blocks that are being written.
+_BUFFER_BYTES: Final = 16 * _MEGABYTE
 
 
 class Shortage(StrEnum):
@@ -35,12 +46,21 @@ class Shortage(StrEnum):
 
 
 class Capacity:
-    """The disk and memory of this node."""
+    """The disk and memory of this node.
 
-    def __init__(self, disk: DataDisk, memory_limit_bytes: int) -> None:
-        """A memory limit of 0 means unlimited."""
+    Attributes:
+        fork: the last process that was started to write a snapshot.
+    """
+
+    def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
+        """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
         self.disk = disk
-        self._memory_limit_bytes = memory_limit_bytes
+        self.fork: BackgroundWork | None = None
+        self.memory_limit_bytes = memory_limit_bytes
+        self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
+        self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes or inf
+        self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
+        self._unchecked_bytes = 0
         self._shortage: Shortage | None = None
         self._next_check_at = 0.0
         # Open from the start: a node may run out of file descriptors under a flood of connections.
@@ -58,22 +78,38 @@ class Capacity:
             self._shortage, self._next_check_at = self._find_shortage(), now + _CHECK_SECONDS
         return self._shortage
 
+    @property
+    def max_growth(self) -> int:
+        """How many bytes one step may add while memory is full. It shrinks as the reserve is used up."""
+        return max(int(self._full_bytes + _RESERVE_BYTES - self.memory_bytes) // 8, _MIN_GROWTH_BYTES)
+
+    @property
+    def is_forked(self) -> bool:
+        """Whether a snapshot is being written. Partitions take turns, because each fork may double the node."""
+        return self.fork is not None and not self.fork.has_ended
+
+    def has_room_to_fork(self, rows: int) -> bool:
+        """Return whether the size allows for a process that copies a page for each of these rows."""
+        used = self.memory_bytes
+        return used + min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE) <= self._own_bytes
+
+    def note_growth(self, size: int) -> None:
+        """Count bytes that the state has got. A model can add a hundred megabytes between two timed checks."""
+        self._unchecked_bytes += size
+        if self._unchecked_bytes > _MEGABYTE:
+            self._unchecked_bytes, self._next_check_at = 0, 0.0
+
     def _find_shortage(self) -> Shortage | None:
-        memory_share = self._measure_memory_share()
+        if (used := self.memory_bytes) >= self._low_bytes:
+            return_free_memory()
+            used = self.memory_bytes
         if self.disk.is_full:
             return Shortage.DISK_FULL
-        if memory_share >= 1:
+        if used >= self._full_bytes:
             return Shortage.MEMORY_FULL
         if self.disk.is_low:
             return Shortage.DISK_LOW
-        return Shortage.MEMORY_LOW if memory_share >= LOW_MEMORY_SHARE else None
-
-    def _measure_memory_share(self) -> float:
-        if not self._memory_limit_bytes:
-            return 0
-        if self.memory_bytes >= LOW_MEMORY_SHARE * self._memory_limit_bytes:
-            return_free_memory()
-        return self.memory_bytes / self._memory_limit_bytes
+        return Shortage.MEMORY_LOW if used >= self._low_bytes else None
 
 
 def return_free_memory() -> None:

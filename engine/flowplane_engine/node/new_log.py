@@ -11,16 +11,15 @@ from flowplane_engine.node.records import RecordWriter
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from flowplane_engine.core.engine import Engine
     from flowplane_engine.node.folder import DataFolder
 
 
 class SavedState(NamedTuple):
-    """A partition's state, with the position of its snapshot and the engine's time."""
+    """A partition's state, with the position of its snapshot."""
 
     position: int
-    content: bytes
-    now: int
-    format: int = 1
+    engine: Engine
 
 
 async def create_logs(folder: DataFolder, states: Mapping[int, SavedState]) -> None:
@@ -34,10 +33,10 @@ async def create_logs(folder: DataFolder, states: Mapping[int, SavedState]) -> N
     try:
         await logs.create()
         for partition, log in logs.logs.items():
-            await log.append(*RecordWriter(0).split(states[partition].now, []))
+            await log.append(*RecordWriter(0).split(states[partition].engine.state.now, []))
     finally:
         await logs.close()
     for partition, log in logs.logs.items():
         folder.last_records[partition].advance(log.last_position)
         # The state must not depend on a single file.
-        folder.snapshots_of(partition).save(log.last_position, states[partition].content)
+        folder.snapshots_of(partition).save(log.last_position, states[partition].engine.list_tables)

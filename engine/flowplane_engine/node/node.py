@@ -160,7 +160,6 @@ class Node(ABC):
             Unavailable: the node is not serving.
             SnapshotFailed: one was not written.
         """
-        # One at a time, because each fork may grow as large as the node.
         return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
 
     async def find_ends(self) -> dict[int, int]:
@@ -197,6 +196,9 @@ class Node(ABC):
                 advice = "If the other nodes serve, move the folder aside, and this node copies their data."
             message = f"The data in {path} is damaged: {error}. Nothing was deleted. {advice}"
             raise CannotRun(Problem.DATA_DAMAGED, message) from error
+        except MemoryError:
+            message = f"The data in {path} does not fit into this node's memory. It is intact: give the node more."
+            raise CannotRun(Problem.OUT_OF_MEMORY, message) from None
         except UnknownRecord as error:
             message = f"The log in {path} has records of a later release, or damaged ones: {error}."
             raise CannotRun(Problem.NEWER_FORMAT, message) from error

@@ -19,6 +19,7 @@ class Problem(Enum):
     STORE_UNAVAILABLE = "store_unavailable", 10
     BACKUP_UNUSABLE = "backup_unusable", 11
     DATA_NOT_KEPT = "data_not_kept", 12
+    OUT_OF_MEMORY = "out_of_memory", 13
 
     def __init__(self, code: str, exit_code: int) -> None:
         self.code = code

@@ -89,7 +89,9 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
 def _make_node(
     settings: Settings, folder: DataFolder, versions: DataVersions, log_server: PrivateLogServer | None
 ) -> Node:
-    capacity = Capacity(DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes)
+    capacity = Capacity(
+        DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
+    )
     if log_server is not None:
         return SingleNode(folder, log_server, capacity)
     # Import lazily to save memory on single nodes.

@@ -71,6 +71,8 @@ class Replay:
         """Apply the batch that ends at `position`. Raises `RecordNotApplied` or `UnknownRecord`."""
         try:
             self.engine.apply_all(batch.events)
+        except MemoryError:
+            raise
         except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
             raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
         if self.engine.state.format > FORMAT:

@@ -43,7 +43,7 @@ class Replica:
         self.partition = Partition(clock, capacity, has_rivals=folder.layout.is_cluster)
         self.snapshots = folder.snapshots_of(self.id)
         # In a cluster the log must stay until the other nodes have snapshots too.
-        self.snapshotting = Snapshotting(self.snapshots, log, capacity.disk, truncates=not folder.layout.is_cluster)
+        self.snapshotting = Snapshotting(self.snapshots, log, capacity, truncates=not folder.layout.is_cluster)
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.listeners: list[Callable[[Replica], None]] = []
@@ -106,7 +106,7 @@ class Replica:
         except LogDamaged:
             # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
             if self.partition.is_leading:
-                self.snapshots.save(position + 1, self.partition.engine.snapshot())
+                self.snapshots.save(position + 1, self.partition.engine.list_tables)
             raise
         self._announce(*counts)
 

@@ -24,7 +24,6 @@ from flowplane_engine.node.replay import RecordNotApplied, Replay
 from flowplane_engine.node.versions import DataVersions
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.state import State
     from flowplane_engine.node.folder import DataFolder
 
 MAX_KEYS_PER_RECORD: Final = 2**20
@@ -54,9 +53,9 @@ async def salvage(folder: DataFolder) -> str:
         raise CannotRun(Problem.DATA_DAMAGED, f"The data in {folder.path} cannot be salvaged: {error}.") from error
 
 
-def skip_lost_keys(state: State, lost_records: int) -> None:
-    """Skip the keys that clients may hold from lost records. A worker must not complete another job by one of them."""
-    state.last_key += (lost_records + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
+def count_lost_keys(lost_records: int) -> int:
+    """Return how many keys clients may hold from lost records. A worker must not complete another job by one."""
+    return (lost_records + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
 
 
 async def _salvage(folder: DataFolder) -> str:
@@ -70,10 +69,10 @@ async def _salvage(folder: DataFolder) -> str:
         while replay.position + 1 in records:
             replay.apply(records[replay.position + 1])
         last_position = max(folder.last_positions[partition], replay.position, *records)
-        skip_lost_keys(replay.engine.state, last_position - replay.position)
-        state = states[partition] = SavedState(last_position + 1, replay.engine.snapshot(), replay.engine.state.now)
+        replay.engine.state.last_key += count_lost_keys(last_position - replay.position)
+        state = states[partition] = SavedState(last_position + 1, replay.engine)
         snapshots[partition].set_damaged_aside()
-        snapshots[partition].save(state.position, state.content)
+        snapshots[partition].save(state.position, state.engine.list_tables)
         salvaged, known = salvaged + replay.position, known + last_position
     kept = folder.path / f"log.damaged-{time.time_ns()}"
     rename_durably(folder.log, kept)

@@ -70,6 +70,7 @@ class Settings:
     audience: str
     disk_reserve_bytes: int
     memory_limit_bytes: int
+    memory_size_bytes: int
     has_view: bool
     view_disk_bytes: int
     alert_delay_seconds: int
@@ -123,6 +124,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
     add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
+    add("memory-size", "MEGABYTES", "all of the node's processes stay within this (no limit)", type=_parse_megabytes)
     add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
     add(
         "view-disk",
@@ -165,6 +167,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--tls-certificate and --tls-key must be used together")
     if (args.token_keys is None) != (not args.audience):
         parser.error("--token-keys and --audience must be used together")
+    if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
+        parser.error("--memory-size needs a --memory-limit that is not larger")
     cluster = _read_cluster(parser, args, environment)
     return Settings(
         data=args.data,
@@ -181,6 +185,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         audience=args.audience or "",
         disk_reserve_bytes=args.disk_reserve,
         memory_limit_bytes=args.memory_limit or 0,
+        memory_size_bytes=args.memory_size or 0,
         has_view=args.view,
         view_disk_bytes=args.view_disk,
         alert_delay_seconds=args.alert_delay,

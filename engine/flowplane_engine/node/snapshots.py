@@ -5,14 +5,19 @@ from __future__ import annotations
 import errno
 import hashlib
 import logging
+import mmap
 import os
+import resource
 import shutil
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
+from io import BytesIO
 from pathlib import Path
-from typing import Final
+from typing import Any, BinaryIO, Final
 
+from flowplane_engine.core.snapshot_rows import Tables, write_tables
 from flowplane_engine.files import rename_durably
 from flowplane_engine.node.disk import FULL_BYTES
 from flowplane_engine.node.layout import FORMAT
@@ -27,6 +32,7 @@ KEPT: Final = 2
 # this frame, so that a damaged file can be told from a newer one.
 _HEADER = struct.Struct("<8sIQ")
 _CHECKSUM_BYTES: Final = 32
+_READ_BYTES: Final = 256 * 1024
 _MAGIC: Final = b"fpsnap\r\n"
 
 
@@ -36,10 +42,18 @@ class SnapshotDamaged(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The state after the record at `position`."""
+    """The state after the record at `position`, mapped from its file."""
 
     position: int
-    state: bytes
+    state: memoryview
+
+
+class _Measure(BytesIO):
+    """A file that only knows its position."""
+
+    def write(self, content: Any) -> int:
+        self.seek(len(content), os.SEEK_CUR)
+        return len(content)
 
 
 class SnapshotFolder:
@@ -75,6 +89,8 @@ class SnapshotFolder:
             try:
                 return read_snapshot(self._file(position), position)
             except (OSError, SnapshotDamaged) as error:
+                if getattr(error, "errno", None) == errno.ENOMEM:
+                    raise MemoryError from None
                 logger.error("snapshot_damaged position=%d reason=%s", position, error)
                 self._damaged.append(position)
         return None
@@ -86,19 +102,16 @@ class SnapshotFolder:
             file.rename(file.with_suffix(".damaged"))
         self._damaged = []
 
-    def write(self, position: int, state: bytes) -> None:
+    def write(self, position: int, list_tables: Callable[[], Tables]) -> None:
         """Write a snapshot file. It is not used until `publish` renames it."""
-        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if shutil.disk_usage(self.path).free < len(state) + FULL_BYTES:
-            # An attempt would use up the space that the log needs.
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        header = _HEADER.pack(_MAGIC, self._find_format(), position)
-        checksum = hashlib.sha256(header)
-        checksum.update(state)
-        with self._new_file(position).open("wb") as file:
-            file.writelines((header, state, checksum.digest()))
-            file.flush()
-            os.fsync(file.fileno())
+        with self._creating(position) as file:
+            # A snapshot is smaller than the memory that it comes from, so it is rarely necessary to measure it.
+            if not self._has_space(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024):
+                write_tables(list_tables(), measure := _Measure())
+                self._require_space(measure.tell())
+            file.write(_HEADER.pack(_MAGIC, self._find_format(), position))
+            write_tables(list_tables(), file)
+            file.write(_checksum(file, file.tell()))
 
     def publish(self, position: int) -> None:
         """Publish a written snapshot, and delete all but the newest two."""
@@ -106,10 +119,26 @@ class SnapshotFolder:
         for superfluous in self.positions[KEPT:]:
             self._file(superfluous).unlink()
 
-    def save(self, position: int, state: bytes) -> None:
+    def save(self, position: int, list_tables: Callable[[], Tables]) -> None:
         """Write and publish a snapshot."""
-        self.write(position, state)
+        self.write(position, list_tables)
         self.publish(position)
+
+    @contextmanager
+    def receive(self, position: int) -> Iterator[Callable[[bytes], None]]:
+        """Lend a function that takes another node's file in pieces, and then publish it. Raises as `read_snapshot`."""
+
+        def add(piece: bytes) -> None:
+            self._require_space(len(piece))
+            file.write(piece)
+
+        try:
+            with self._creating(position) as file:
+                yield add
+            read_snapshot(self._new_file(position), position)
+            self.publish(position)
+        finally:
+            self.discard(position)
 
     def discard(self, position: int) -> None:
         """Delete an unpublished snapshot."""
@@ -120,13 +149,33 @@ class SnapshotFolder:
         target.hardlink_to(self._file(position))
 
     def read_piece(self, position: int, offset: int, size: int) -> bytes:
-        """Return a piece of a snapshot's file, for `parse_snapshot` on another node."""
+        """Return a piece of a snapshot's file, for `receive` on another node."""
         with self._file(position).open("rb") as file:
             return os.pread(file.fileno(), size, offset)
 
     def size(self, position: int) -> int:
         """Return the bytes that a snapshot takes."""
         return self._file(position).stat().st_size
+
+    @contextmanager
+    def _creating(self, position: int) -> Iterator[BinaryIO]:
+        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        try:
+            with self._new_file(position).open("w+b") as file:
+                yield file
+                file.flush()
+                os.fsync(file.fileno())
+        except OSError:
+            self.discard(position)
+            raise
+
+    def _has_space(self, size: int) -> bool:
+        return shutil.disk_usage(self.path).free >= size + FULL_BYTES
+
+    def _require_space(self, size: int) -> None:
+        if not self._has_space(size):
+            # An attempt would use up the space that the log needs.
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     def _file(self, position: int) -> Path:
         return self.path / f"{position:020}.snapshot"
@@ -140,29 +189,30 @@ def list_snapshots(folder: Path) -> dict[int, Path]:
     return {int(file.stem): file for file in folder.glob("*.snapshot") if file.stem.isdecimal()}
 
 
-def read_snapshot(file: Path, position: int) -> Snapshot:
-    """Read the snapshot of a position. Raises as `parse_snapshot`."""
-    return parse_snapshot(memoryview(file.read_bytes()), position, str(file))
-
-
-def parse_snapshot(whole: memoryview, position: int, name: str) -> Snapshot:
-    """Return the snapshot in a file's content. Raises as `check_snapshot`."""
-    return Snapshot(position, bytes(check_snapshot(whole, position, name)))
-
-
-def check_snapshot(whole: memoryview, position: int, name: str) -> memoryview:
-    """Return the state in a file's content, without copying it.
+def read_snapshot(path: Path, position: int) -> Snapshot:
+    """Check the snapshot of a position, and map it.
 
     Raises:
         SnapshotDamaged: it is something else.
         CannotRun: a later release wrote it.
     """
-    content, checksum = whole[:-_CHECKSUM_BYTES], whole[-_CHECKSUM_BYTES:]
-    if len(content) < _HEADER.size or hashlib.sha256(content).digest() != checksum:
-        raise SnapshotDamaged("checksum differs")
+    with path.open("rb") as file:
+        size = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
+        if size < _HEADER.size or _checksum(file, size) != file.read():
+            raise SnapshotDamaged("checksum differs")
+        content = memoryview(mmap.mmap(file.fileno(), size, access=mmap.ACCESS_READ))
     magic, written_format, found_position = _HEADER.unpack_from(content)
     if magic != _MAGIC or found_position != position:
         raise SnapshotDamaged("no snapshot of this position")
     if written_format > FORMAT:
-        raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {name}.")
-    return content[_HEADER.size :]
+        raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {path}.")
+    return Snapshot(position, content[_HEADER.size :])
+
+
+def _checksum(file: BinaryIO, size: int) -> bytes:
+    """Read the start of a file, and return its SHA-256."""
+    file.seek(0)
+    checksum = hashlib.sha256()
+    for offset in range(0, size, _READ_BYTES):
+        checksum.update(file.read(min(_READ_BYTES, size - offset)))
+    return checksum.digest()

@@ -14,7 +14,7 @@ from flowplane_engine.node.failures import describe_failure
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.log.stream import Log
-    from flowplane_engine.node.disk import DataDisk
+    from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
@@ -44,7 +44,7 @@ class Snapshotting:
         viewed_position: the last record that this node's view has stored; None without a view.
     """
 
-    def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
+    def __init__(self, snapshots: SnapshotFolder, log: Log, capacity: Capacity, *, truncates: bool) -> None:
         """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
         self.archived_position = 0
         self.waits_for_archive = False
@@ -52,7 +52,8 @@ class Snapshotting:
         self.viewed_position: int | None = None
         self._snapshots = snapshots
         self._log = log
-        self._disk = disk
+        self._capacity = capacity
+        self._disk = capacity.disk
         self._truncates = truncates
         self._written_bytes = 0
         self._not_before = self._started_at = 0.0
@@ -105,11 +106,16 @@ class Snapshotting:
 
     def take_if_due(self, engine: Engine, position: int, *, is_disk_low: bool) -> None:
         """Start a snapshot if one is due. The engine has the state as of the record at `position`."""
-        if self._running is not None or not self._is_due(is_disk_low=is_disk_low):
+        if self._running is not None or self._capacity.is_forked or not self._is_due(is_disk_low=is_disk_low):
             return
         requested, self._requested = self._requested, None
+        state, work = engine.state, None
         try:
-            work = BackgroundWork(lambda: self._snapshots.write(position, engine.snapshot()))
+            if self._capacity.has_room_to_fork(len(state.instances) + len(state.waits) + len(state.messages)):
+                work = self._capacity.fork = BackgroundWork(lambda: self._snapshots.write(position, engine.list_tables))
+            else:
+                # Callers wait meanwhile, which is better than a node that the kernel kills.
+                self._snapshots.write(position, engine.list_tables)
         except OSError as error:
             self._record_failure(position, error)
             if requested is not None:
@@ -124,7 +130,7 @@ class Snapshotting:
         position = self._log.last_position
         if position > self.position:
             try:
-                self._snapshots.write(position, engine.snapshot())
+                self._snapshots.write(position, engine.list_tables)
                 await self._publish(position)
             except OSError as error:
                 # The log holds everything, so the next start only takes longer.
@@ -157,12 +163,12 @@ class Snapshotting:
         position = self.position
         return not position or self._written_bytes >= self._snapshots.size(position)
 
-    async def _finish(self, work: BackgroundWork, position: int, requested: asyncio.Future[int] | None) -> None:
+    async def _finish(self, work: BackgroundWork | None, position: int, requested: asyncio.Future[int] | None) -> None:
         try:
             # The batch that the snapshot includes is being written to the log meanwhile.
-            while not work.has_ended or self._log.last_position < position:
+            while (work and not work.has_ended) or self._log.last_position < position:
                 await asyncio.sleep(_POLL_SECONDS)
-            if not work.has_succeeded:
+            if work and not work.has_succeeded:
                 raise SnapshotFailed
             await self._publish(position)
             if requested is not None and not requested.done():
@@ -170,7 +176,8 @@ class Snapshotting:
         except (OSError, SnapshotFailed, LogUnavailable, LogDamaged) as error:
             self._record_failure(position, error)
         finally:
-            work.cancel()
+            if work:
+                work.cancel()
             self._snapshots.discard(position)
             if requested is not None and not requested.done():
                 requested.set_exception(SnapshotFailed())

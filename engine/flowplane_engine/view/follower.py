@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import mmap
 import time
 from enum import StrEnum
 from pathlib import Path
@@ -15,7 +14,7 @@ from flowplane_engine.log.client import LogClient, RequestFailed, make_tls_conte
 from flowplane_engine.log.server import USER
 from flowplane_engine.log.stream import READ_RECORDS, stream_name
 from flowplane_engine.node.records import RecordReader
-from flowplane_engine.node.snapshots import SnapshotDamaged, check_snapshot, list_snapshots
+from flowplane_engine.node.snapshots import SnapshotDamaged, list_snapshots, read_snapshot
 from flowplane_engine.view.store.database import clear_tables, measure_bytes
 from flowplane_engine.view.store.projection import OtherLog, Projection
 from flowplane_engine.view.times import SECOND
@@ -201,9 +200,7 @@ class Follower:
         for position, path in sorted(list_snapshots(Path(log.snapshots)).items()):
             if position >= log.first - 1:
                 try:
-                    with path.open("rb") as file:
-                        content = memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
-                    state = check_snapshot(content, position, str(path))
+                    state = read_snapshot(path, position).state
                 except (OSError, ValueError, SnapshotDamaged):
                     continue
                 logger.info("view_continues_from_snapshot from=%d to=%d", projection.position, position)

@@ -34,6 +34,7 @@ EXITS = {
     10: ("store_unavailable", "the backup store is unreachable or denies access"),
     11: ("backup_unusable", "the backup is missing from the store, damaged, or from a later release"),
     12: ("data_not_kept", "its data is newer than requested, and the earlier data was not kept"),
+    13: ("out_of_memory", "its data does not fit into its memory"),
 }
 _RESTORE_EXITS = frozenset({10, 11, 12})
 

@@ -9,7 +9,7 @@ from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
-from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_view
+from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_limits, has_view
 
 VIEW_MEMORY_MIB = 64
 
@@ -40,6 +40,8 @@ def build_environment(
         values["VIEW_DISK"] = desired.size.disk_mib // 4
         if settings.private_networks:
             values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
+    if has_limits(desired.release.version):
+        values["MEMORY_SIZE"] = desired.size.memory_mib
     if settings.log_server_program:
         values["LOG_SERVER_PROGRAM"] = settings.log_server_program
     if desired.size.partitions > 1:

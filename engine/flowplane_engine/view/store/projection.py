@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.records import StoredBatch
 
 _RESTORED_AT_ONCE: Final = 5000
+_RESTORED_BYTES: Final = 2 * 1024 * 1024
 # What a snapshot lacks has ended while the view was not reading, and the outcome is not known.
 _END_MISSING: Final = (
     "UPDATE instances SET is_partial = 1 WHERE state = 'active' AND +key BETWEEN :low AND :high",
@@ -82,7 +83,7 @@ class Projection:
         # Until the end, the tables match no position of the log. A restart must not continue from the old one.
         with transaction(database):
             self._store_position(-1, 0)
-        while some := list(islice(events, _RESTORED_AT_ONCE)):
+        while some := _take_some(events):
             with transaction(database):
                 self._apply(some)
                 keys = {(event.key,) for event in some if not isinstance(event, e.ProcessDeployed)}  # type: ignore[attr-defined] # all have one
@@ -110,3 +111,13 @@ class Projection:
         row = self._partition, position, checksum, self._elements.now
         self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
         self.position, self.checksum = position, checksum
+
+
+def _take_some(events: Iterator[e.Event]) -> list[e.Event]:
+    some, size = [], 0
+    for event in islice(events, _RESTORED_AT_ONCE):
+        some.append(event)
+        size += len(event.xml if isinstance(event, e.ProcessDeployed) else getattr(event, "variables", b""))
+        if size > _RESTORED_BYTES:
+            break
+    return some
