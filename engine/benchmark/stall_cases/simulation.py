@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import heapq
+import sys
 from collections.abc import Callable
 from functools import partial
 from itertools import count
@@ -11,6 +12,7 @@ from random import Random
 from flowplane_engine.core import events as e
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import ElementInstance, Job, MessageSubscription
+from flowplane_engine.core.room import Room
 from flowplane_engine.node.records import StoredBatch
 
 from benchmark.stall_cases.case import Case, Reason, WorkerSpan
@@ -25,6 +27,8 @@ class Simulation:
         self.start = self.time = start
         self.end = end
         self.engine = Engine()
+        self._room = Room()
+        self.engine.take_over(self._room)
         self.spans: list[WorkerSpan] = []
         self.faults: list[Fault] = []
         # By the id of the element.
@@ -91,7 +95,8 @@ class Simulation:
 
     def _process_due(self) -> None:
         is_paused = self.time in self._pause
-        self.engine.process_due(pauses_tokens=is_paused)
+        self._room.max_growth = sys.maxsize if is_paused else None
+        self.engine.process_due()
         if not is_paused and (due := self.engine.next_due()) is not None and due <= self.time:
             self.after(1, self._process_due)
 

@@ -56,7 +56,7 @@ class AdHocSubprocesses:
         if problem := _find_problem(instance, element_ids, len(element_ids)):
             raise CannotContinue(IncidentReason.EVALUATION, problem)
         variables = _encode_own_variables(instance, _settings(instance))
-        require_room(instance, variables)
+        require_room(self._tokens, instance, variables)
 
         def start() -> None:
             self._progress(instance)
@@ -89,7 +89,7 @@ class AdHocSubprocesses:
             return
         result = encode_json(settings.result.evaluate(tokens.context_of(flow)))
         variables = encode_json({settings.results_name: list_results(instance, result)})
-        require_room(instance, variables)
+        require_room(self._tokens, instance, variables)
         tokens.written_bytes += len(result)
         tokens.emit(LoopItemCompleted(instance.key, len(self._progress(instance).results), result))
         tokens.write(instance.key, variables)
@@ -155,7 +155,7 @@ class AdHocSubprocesses:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
         _check_running(instance)
         for _, variables in elements:
-            check_room(instance, variables)
+            check_room(self._tokens, instance, variables)
         if cancels_remaining:
             self._cancel_children(instance)
         for element_id, variables in elements:

@@ -27,9 +27,11 @@ from flowplane_engine.core.instances import (
     Subscription,
     Timer,
 )
-from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE, find_excess, has_room
+from flowplane_engine.core.limits import BYTES_FOR_EACH_RECEIVER, MAX_VISIBLE_BYTES, PAUSE_MS, find_excess, has_room
 from flowplane_engine.core.partitioning import ALL_OTHERS
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
+from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.timers import first_schedule, next_due
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import as_text
@@ -101,6 +103,9 @@ class EventCatcher:
             elif isinstance(opened, Timer) and self._state.format < DECISIONS_FORMAT and is_cron(opened.interval):
                 # The cycle came from an expression, so the deployment could not know.
                 self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
+            elif opened.due <= self._state.now + PAUSE_MS:
+                # A timer without a real wait, such as for a date in the past, is no outside cause.
+                self._tokens.chains.put_off(owner, opened.due)
 
     # Triggering events ------------------------------------------------------------------------------------------------
 
@@ -168,35 +173,60 @@ class EventCatcher:
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 
     def broadcast(self, name: str, variables: bytes) -> None:
-        """Deliver a signal to all subscribers, on all partitions.
+        """Deliver a client's signal on all partitions. Raises `CommandRejected`."""
+        subscriptions, room = self._list_subscriptions(name), self._tokens.budgets.room
+        if excess := find_excess(variables, len(subscriptions)):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
+        if room.refusal:
+            states = self._state, *room.list_others()
+            waiting = sum(
+                not _is_start(it) for state in states for it in state.signal_subscriptions.get(name, {}).values()
+            )
+            if not waiting:
+                room.check_new_work()
+            room.check_growth(waiting * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0))
+        self._send_signal(subscriptions, DeliverSignal(name, variables))
+
+    def throw_signal(self, instance: ElementInstance, name: str) -> None:
+        """Deliver an element's signal on all partitions.
 
         Raises:
             CannotContinue: the variables are too large for this partition's subscribers. None receives the signal.
+            StepHeld: it has led to itself too often.
         """
-        subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
-        if excess := find_excess(variables, len(subscriptions)):
+        subscriptions = self._list_subscriptions(name)
+        if excess := find_excess(instance.variables, len(subscriptions)):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
-        self._tokens.written_bytes += len(variables) if self._state.outboxes else 0
-        self._tokens.send(ALL_OTHERS, DeliverSignal(name, variables))
-        self._deliver_signal(subscriptions, variables)
+        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, sum(map(_is_start, subscriptions))))
 
-    def take_signal(self, name: str, variables: bytes) -> None:
+    def _list_subscriptions(self, name: str) -> list[SignalSubscription]:
+        return list(self._state.signal_subscriptions.get(name, {}).values())
+
+    def _send_signal(self, subscriptions: list[SignalSubscription], signal: DeliverSignal) -> None:
+        self._tokens.written_bytes += len(signal.variables) if self._state.outboxes else 0
+        self._tokens.send(ALL_OTHERS, signal)
+        self._deliver_signal(subscriptions, signal)
+
+    def take_signal(self, signal: DeliverSignal) -> None:
         """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
-        subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
-        if not (excess := find_excess(variables, len(subscriptions))):
-            self._deliver_signal(subscriptions, variables)
+        name, subscriptions = signal.name, self._list_subscriptions(signal.name)
+        self._tokens.chains.receive(signal)
+        if not (excess := find_excess(signal.variables, len(subscriptions))):
+            self._deliver_signal(subscriptions, signal)
             return
         for wait in subscriptions:
-            if wait.owner.key in self._state.processes:
-                self.receive(wait, variables)
+            if _is_start(wait):
+                self._deliver_signal([wait], signal)
             else:
                 reason = f"The signal {name!r} {excess}"
                 self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, wait.key)
 
-    def _deliver_signal(self, subscriptions: list[SignalSubscription], variables: bytes) -> None:
+    def _deliver_signal(self, subscriptions: list[SignalSubscription], signal: DeliverSignal) -> None:
         for subscription in subscriptions:
-            if subscription.key in self._state.waits and self.check_room(subscription, variables):
-                self.receive(subscription, variables)
+            if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
+                receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key
+                self._tokens.chains.note_receiver(receiver, signal)
+                self.receive(subscription, signal.variables)
 
     def check_room(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> bool:
         """Return whether an event's variables fit in the receiver. Create an incident if they do not."""
@@ -266,6 +296,10 @@ class EventCatcher:
                 and (source is element or source.is_interrupting)
             )
         ]
+
+
+def _is_start(subscription: SignalSubscription) -> bool:
+    return subscription.owner.key == subscription.element.process.key
 
 
 def is_interrupted(scope: ElementInstance) -> bool:

@@ -55,6 +55,7 @@ class Conditions:
     def postpone(self, subscription: ConditionSubscription) -> None:
         """Check a condition later."""
         self._tokens.emit(ConditionScheduled(subscription.key, self._state.now + PAUSE_MS))
+        self._tokens.chains.put_off(subscription.owner, subscription.due)
 
     def check(self, subscription: ConditionSubscription) -> None:
         """Trigger a subscription's event if its condition holds."""

@@ -14,10 +14,11 @@ from flowplane_engine.bpmn.reader import ModelError
 from flowplane_engine.core.events import ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, DECISIONS_FORMAT, require_format
-from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
+from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import AddDecisions, AddForm, AddProcess
+from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.dmn.model import DecisionFile
 from flowplane_engine.feel import Context, EvaluationError

@@ -7,43 +7,40 @@ node drops the engine and reads the log again.
 
 from __future__ import annotations
 
-import heapq
 from io import BytesIO
 from typing import TYPE_CHECKING, assert_never
+
+from msgspec.structs import replace
 
 from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
+from flowplane_engine.core.controls import adopt_controls, change_controls
 from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.documents import NO_VARIABLES, join
+from flowplane_engine.core.due_items import DueItemFailed, DueItems
 from flowplane_engine.core.events import (
     ClockSetBack,
-    ConditionScheduled,
-    IncidentReason,
-    JobReleased,
-    JobRetriesUpdated,
     MessageExpired,
     RequestReceived,
     RequestsDelivered,
     SignalBroadcast,
     Step,
-    TimerRepeated,
-    WaitEnded,
 )
 from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.formats import LATEST_FORMAT
+from flowplane_engine.core.incidents import resolve_incident
 from flowplane_engine.core.instances import (
-    ConditionSubscription,
-    Incident,
     Job,
-    MessageSubscription,
-    PostponedStep,
-    Timer,
 )
 from flowplane_engine.core.jobs import Jobs
-from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
+from flowplane_engine.core.limits import (
+    MAX_DUE_EVENTS,
+    check_room,
+    start_slice,
+)
 from flowplane_engine.core.messages import Correlation, MessageBroker
 from flowplane_engine.core.migration import Migrator
 from flowplane_engine.core.modification import Modification, Modifier, check_can_end, find_element_instance
@@ -51,15 +48,16 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.snapshot import list_tables, load_state
 from flowplane_engine.core.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.state import State
-from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
+from flowplane_engine.core.tokens import FinishedInstance, Tokens
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, decode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.room import Room
     from flowplane_engine.core.tracing import Tracer
     from flowplane_engine.dmn.evaluation import Evaluation
     from flowplane_engine.dmn.model import Decision
@@ -73,14 +71,6 @@ __all__ = [
     "ReceiptFailed",
     "RejectionCode",
 ]
-
-
-class DueItemFailed(Exception):
-    """A timer or another due item failed unexpectedly."""
-
-    def __init__(self, key: int) -> None:
-        super().__init__(f"item {key}")
-        self.key = key
 
 
 class ReceiptFailed(Exception):
@@ -108,7 +98,7 @@ class Engine:
         self._jobs = Jobs(self._tokens, self._catcher)
         self._modifier = Modifier(self._tokens)
         self._migrator = Migrator(self._tokens, self._catcher)
-        self._sizes = InstanceSizes(self.state.instances)
+        self._due_items = DueItems(self._tokens, self._catcher, self._conditions, self._execution)
         self._failed_request: tuple[int, int] | None = None
 
     # Node interface ---------------------------------------------------------------------------------------------------
@@ -122,6 +112,15 @@ class Engine:
     def sent_requests(self) -> int:
         """How many requests to other partitions this engine has emitted."""
         return self._tokens.sent_requests
+
+    @property
+    def written_bytes(self) -> int:
+        """How many bytes of variables this engine has emitted."""
+        return self._tokens.written_bytes
+
+    def take_over(self, room: Room) -> None:
+        """Begin to lead. The node keeps `room` up to date."""
+        self._tokens.budgets.take_over(room)
 
     def set_tracer(self, tracer: Tracer | None) -> None:
         """Trace the instances that start from now on, or none."""
@@ -162,90 +161,29 @@ class Engine:
         """Set the current time, in ms since 1970."""
         if now < self.state.now:
             self._tokens.emit(ClockSetBack(self.state.now - now))
+            self._tokens.chains.forget_before(None)
         self.state.now = now
 
     def next_due(self) -> int | None:
         """Return when the next item is due, in ms since 1970. The result may be too early."""
-        return self.state.due[0][0] if self.state.due else None
+        return self.state.now if self._due_items.waits_for_memory else self.state.due.first
 
-    def process_due(self, *, pauses_tokens: bool = False) -> None:
+    def process_due(self) -> None:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.
 
-        One call does a limited amount of work, so call again while `next_due` is in the past. `pauses_tokens` defers
-        timers, postponed steps and checks, the only items that can make the state grow.
+        One call does a limited amount of work, so call again while `next_due` is in the past.
 
         Raises:
             DueItemFailed: an item failed partway.
         """
-        state, has_budget = self.state, self._start_budget()
-        held = []
-        while state.due and state.due[0][0] <= state.now and has_budget():
-            due, key = heapq.heappop(state.due)
-            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep | ConditionSubscription):
-                held.append((due, key))
-                continue
-            try:
-                self._process_item(key, due)
-                self._execution.run()
-            except Exception as error:
-                raise DueItemFailed(key) from error
-        for item in held:
-            heapq.heappush(state.due, item)
-
-    def _start_budget(self) -> Callable[[], bool]:
-        """Return a function that tells whether a call may take on one more item."""
-        tokens = self._tokens
-        last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
-        last_effort = tokens.count_effort() + MAX_EFFORT
-        return lambda: (
-            len(tokens.events) <= last_event
-            and tokens.written_bytes <= last_byte
-            and tokens.count_effort() <= last_effort
-        )
-
-    def _process_item(self, key: int, due: int) -> None:
-        if key in self.state.messages:
-            self._tokens.emit(MessageExpired(key))
-            return
-        wait = self.state.waits.get(key)
-        if wait is None or wait.due != due:
-            return
-        match wait:
-            case Job():
-                self._tokens.emit(JobReleased(key))
-            case Timer():
-                self._catcher.fire_timer(wait)
-            case PostponedStep():
-                self._tokens.emit(WaitEnded(key))
-                if excess := self._sizes.find_excess(wait.owner):
-                    self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
-                else:
-                    self._tokens.steps.append((wait.owner, wait.step))
-            case ConditionSubscription():
-                self._tokens.emit(ConditionScheduled(key, 0))
-                if excess := self._sizes.find_excess(wait.owner):
-                    self._conditions.block(wait, IncidentReason.LIMIT, excess)
-                else:
-                    self._tokens.changes.unchecked[key] = wait
+        self._due_items.process()
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
         """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
         if isinstance(failure, ReceiptFailed):
             self._failed_request = failure.sender, failure.number
             return
-        key = failure.key
-        wait = self.state.waits.get(key)
-        message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
-        match wait:
-            case Timer():
-                self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.BEGIN, key)
-            case PostponedStep():
-                self._tokens.emit(WaitEnded(key))
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
-            case ConditionSubscription():
-                self._tokens.emit(ConditionScheduled(key, 0))
-                self._conditions.block(wait, IncidentReason.INTERNAL, message)
+        self._due_items.set_aside(failure.key)
 
     # Other partitions -------------------------------------------------------------------------------------------------
 
@@ -257,9 +195,9 @@ class Engine:
         Raises:
             ReceiptFailed: a request failed partway.
         """
-        has_budget = self._start_budget()
+        may_go_on = start_slice(self._tokens)
         for number, request in numbered:
-            if not has_budget():
+            if not may_go_on():
                 return
             if number > self.state.received[sender]:
                 if (sender, number) == self._failed_request:
@@ -296,7 +234,9 @@ class Engine:
             case requests.ReturnMessage():
                 self._messages.take_back(request.delivery)
             case requests.DeliverSignal():
-                self._catcher.take_signal(request.name, request.variables)
+                self._catcher.take_signal(request)
+            case requests.Controls():
+                adopt_controls(self._tokens, request)
             case _:
                 assert_never(request)
 
@@ -312,6 +252,16 @@ class Engine:
         deployed = self._deployments.deploy(resources, max_format)
         self._execution.run()
         return deployed
+
+    def pause_process(self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True) -> None:
+        """Make all versions of a process stand still, or continue."""
+        self._deployments.find_process(process_id, -1, 0)
+        paused = self.state.paused | {process_id} if is_paused else self.state.paused - {process_id}
+        change_controls(self._tokens, replace(self.state.controls, paused=tuple(sorted(paused))), max_format)
+
+    def set_limits(self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
+        """Change some of `room.Limits`; 0 restores a default."""
+        change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
     def evaluate_decision(self, decision_id: str, decision_key: int, variables: bytes) -> tuple[Decision, Evaluation]:
         """Evaluate a decision by its key, or else its latest version. This changes nothing."""
@@ -376,6 +326,15 @@ class Engine:
         self._tokens.terminate(instance)
         self._execution.run()
 
+    def cancel_instances(self, keys: list[int]) -> int:
+        """Take some keys of top-level instances from a list, cancel those that run, and return how many they were."""
+        count, may_go_on = 0, start_slice(self._tokens)
+        while keys and may_go_on():
+            if (key := keys.pop()) in self.state.instances:
+                self.cancel_instance(key)
+                count += 1
+        return count
+
     def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
         self._modifier.modify(self._find_process_instance(key), modification)
@@ -390,7 +349,7 @@ class Engine:
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
         instance = find_element_instance(self.state, scope_key)
-        check_room(instance, variables)
+        check_room(self._tokens, instance, variables)
         if is_local:
             self._tokens.write(scope_key, variables)
         else:
@@ -458,23 +417,7 @@ class Engine:
 
     def resolve_incident(self, key: int) -> None:
         """Resolve an incident and retry the failed step."""
-        incident = self.state.waits.get(key)
-        if not isinstance(incident, Incident):
-            raise CommandRejected(RejectionCode.NOT_FOUND, f"No incident has the key {key}: it may be resolved.")
-        self._tokens.emit(WaitEnded(key))
-        match self.state.waits.get(incident.wait_key):
-            case Job() as job:
-                if job.retries < 1:
-                    self._tokens.emit(JobRetriesUpdated(job.key, 1))
-                self._tokens.emit(JobReleased(job.key))
-            case Timer() as timer:
-                self._tokens.emit(TimerRepeated(timer.key, self.state.now, timer.repetitions))
-            case MessageSubscription() as subscription:
-                self._tokens.new_subscriptions.append(subscription)
-            case ConditionSubscription(due=0) as condition:
-                self._tokens.changes.unchecked[condition.key] = condition
-            case None if not incident.wait_key:
-                self._tokens.steps.append((incident.owner, incident.step))
+        resolve_incident(self._tokens, key)
         self._execution.run()
 
     # User tasks -----------------------------------------------------------------------------------------------------
@@ -522,12 +465,18 @@ class Engine:
         self._execution.run()
         return instance_keys
 
+    def delete_messages(self, keys: list[int]) -> int:
+        """Take some keys from a list, delete those messages that are kept, and return how many they were."""
+        count = 0
+        while keys and count < MAX_DUE_EVENTS:
+            if (key := keys.pop()) in self.state.messages:
+                self._tokens.emit(MessageExpired(key, is_deleted=True))
+                count += 1
+        return count
+
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:
         """Deliver a signal to all subscribers and return a key for the client."""
-        try:
-            self._catcher.broadcast(name, variables)
-        except CannotContinue as error:
-            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, str(error)) from None
+        self._catcher.broadcast(name, variables)
         key = self.state.next_key()
         self._tokens.emit(SignalBroadcast(key, name))
         self._execution.run()

@@ -14,7 +14,7 @@ from enum import IntEnum
 
 import msgspec
 
-from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
+from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 
 
 class Step(IntEnum):
@@ -227,6 +227,7 @@ class IncidentRaised(Event, tag=20):
     """The owner is blocked until this incident is resolved.
 
     It then repeats `step`. With a `wait_key`, that job becomes available again or that timer becomes due instead.
+    If that is the owner's own key, the incident stops a whole instance tree (`core.budgets`).
     """
 
     key: int
@@ -272,9 +273,10 @@ class MessageCorrelated(Event, tag=24):
 
 
 class MessageExpired(Event, tag=25):
-    """The message is no longer kept."""
+    """The message is no longer kept. `is_deleted`: a person has ended it."""
 
     key: int
+    is_deleted: bool = False
 
 
 class ElementMigrated(Event, tag=26):
@@ -390,6 +392,15 @@ class ConditionScheduled(Event, tag=40):
 
     key: int
     due: int
+
+
+# Only data of format 5 or later has the following events.
+
+
+class ControlsChanged(Event, tag=41):
+    """A process was paused or resumed, or a limit has changed. These are all controls."""
+
+    controls: Controls
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -13,9 +13,9 @@ import msgspec
 
 from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior, EventType
-from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.ad_hoc import list_results
+from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, merge
 from flowplane_engine.core.events import (
     CompensationStarted,
@@ -25,9 +25,9 @@ from flowplane_engine.core.events import (
     LoopEnded,
     Step,
     StepPostponed,
-    TokenArrived,
 )
 from flowplane_engine.core.instances import PostponedStep
+from flowplane_engine.core.joins import finish_complete_join, take_flow
 from flowplane_engine.core.limits import (
     MAX_CALL_DEPTH,
     MAX_EFFORT,
@@ -86,7 +86,7 @@ class Execution:
             Behavior.PASS: self._plan_pass,
             Behavior.CATCH: lambda *_: None,
             Behavior.JOB: self._plan_job,
-            # Only an operator enters a joining gateway; a token that arrives there waits in `_take`.
+            # Only an operator enters a joining gateway; a token that arrives there waits in `take_flow`.
             Behavior.JOIN: self._plan_pass,
             Behavior.SCOPE: self._plan_scope,
             Behavior.LOOP: self._loops.plan,
@@ -103,6 +103,7 @@ class Execution:
         steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
+        budgets, stopped, paused = tokens.budgets, self._state.stopped, self._state.paused
         while True:
             while steps or unchecked:
                 if unchecked:
@@ -114,12 +115,21 @@ class Execution:
                 done += 1
                 if done > MAX_STEPS or tokens.written_bytes > last_byte or self._effort > last_effort:
                     self._postpone(instance, step)
+                    tokens.chains.put_off(instance, self._state.now + PAUSE_MS)
+                    continue
+                may_be_held = stopped or paused or (instance.top or instance).tree_size > budgets.instance_bytes
+                if may_be_held and budgets.holds(instance):
+                    self._postpone(instance, step)
                     continue
                 self._do(instance, step)
                 if tokens.contexts:
                     self._effort = tokens.count_effort()
             if not tokens.new_subscriptions and not tokens.released_keys:
                 self._bytes_of_earlier_commands = tokens.written_bytes
+                if tokens.chains.current is not None:
+                    # Costly steps count as much as the cheap ones that would have taken their place.
+                    is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
+                    tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
                 return
             self._messages.correlate_buffered_messages()
 
@@ -128,7 +138,7 @@ class Execution:
         done = 0
         for subscription in self._conditions.take_unchecked():
             done += 1
-            if done > steps_left or self._effort > last_effort:
+            if done > steps_left or self._effort > last_effort or self._state.is_held(subscription.owner):
                 self._conditions.postpone(subscription)
             else:
                 self._conditions.check(subscription)
@@ -151,6 +161,8 @@ class Execution:
             self._tokens.raise_incident(instance, IncidentReason.EVALUATION, str(error), step)
         except CannotContinue as error:
             self._tokens.raise_incident(instance, error.reason, str(error), step)
+        except StepHeld:
+            self._postpone(instance, step)
 
     # Begin ----------------------------------------------------------------------------------------------------------
 
@@ -163,7 +175,7 @@ class Execution:
         if element.reads_variables:
             context = self._tokens.context_of(instance)
             document = documents.encode(apply_mappings(element.inputs, context))
-            require_room(instance, document)
+            require_room(self._tokens, instance, document)
         elif element.catches:
             context = Context({}, self._state.now)
         action = self._planners[element.behavior](instance, element, context)
@@ -225,7 +237,7 @@ class Execution:
         if evaluation.failure:
             raise CannotContinue(IncidentReason.EVALUATION, evaluation.failure)
         result = encode_json({call.result_name: evaluation.result})
-        require_room(instance, result)
+        require_room(self._tokens, instance, result)
         return lambda: self._tokens.complete(instance, result)
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
@@ -259,6 +271,8 @@ class Execution:
                 IncidentReason.LIMIT,
                 f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
             )
+        if call.passes_all_variables:
+            self._tokens.budgets.require_growth(instance, documents.visible_size(instance))
 
         def start() -> None:
             variables = documents.visible_document(instance) if call.passes_all_variables else instance.variables
@@ -295,7 +309,7 @@ class Execution:
                 if sibling is not instance:
                     self._tokens.terminate(sibling, ends_scope=True)
         elif type_ is EventType.SIGNAL:
-            self._catcher.broadcast(name, instance.variables)
+            self._catcher.throw_signal(instance, name)
         else:
             self._catcher.propagate(instance, type_, name, instance.variables)
         if instance.key in self._state.instances:
@@ -307,7 +321,7 @@ class Execution:
         """Continue after a child ended without passing on a token, or when a join may be complete."""
         element = instance.element
         if element.behavior is Behavior.JOIN:
-            self._finish_complete_join(instance)
+            finish_complete_join(self._tokens, instance)
         elif element.decision is not None and not instance.is_compensating:
             self._plan_decision(instance, element, self._tokens.context_of(instance))()
         elif element.ad_hoc is not None and element.body is not None and not instance.is_compensating:
@@ -321,14 +335,6 @@ class Execution:
                 self._tokens.steps.append((last, Step.BEGIN))
         else:
             self._loops.advance(instance)
-
-    def _finish_complete_join(self, instance: ElementInstance) -> None:
-        """Finish an inclusive join once no token can reach it any more."""
-        assert instance.parent is not None
-        upstream = instance.element.upstream
-        groups = (group for element, group in instance.parent.group_children().items() if element in upstream)
-        if not any(_waits_for(instance, other) for group in groups for other in group.values()):
-            self._finish_next(instance)
 
     # Compensation ---------------------------------------------------------------------------------------------------
 
@@ -372,7 +378,7 @@ class Execution:
                 raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
             if results:
                 document = encode_json(results)
-                require_room(parent, document)
+                require_room(self._tokens, parent, document)
                 tokens.distribute(parent, document)
         is_kept = (
             (element.compensation_handler is not None or bool(instance.kept))
@@ -383,7 +389,7 @@ class Execution:
         if parent is None:
             return
         for flow in flows:
-            self._take(parent, flow)
+            take_flow(tokens, parent, flow)
         if element.scope is None:
             self._return_from_call(parent, instance)
         elif ends_loop:
@@ -445,46 +451,6 @@ class Execution:
             reason = f"No condition of the flows out of {element.id!r} is true, and none is the default."
             raise CannotContinue(IncidentReason.NO_MATCHING_FLOW, reason)
         return [element.default_flow]
-
-    def _take(self, parent: ElementInstance, flow: SequenceFlow) -> None:
-        """Move a token along a flow. At a join it waits, in an instance of the gateway, for the other flows."""
-        target = flow.target
-        if target.behavior is not Behavior.JOIN:
-            self._tokens.enter(parent, target, flow.index)
-            return
-        join = _find_join(parent, flow) or self._tokens.place(parent, target, flow.index)
-        self._tokens.emit(TokenArrived(join.key, flow.index))
-        if len(join.arrived_flows) == target.incoming:
-            self._finish_next(join)
-        elif target.upstream:
-            self._tokens.steps.append((join, Step.CONTINUE))
-
-
-def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | None:
-    """Return the oldest instance of a flow's gateway that lacks its token. All newer ones lack it too."""
-
-    def lacks_token(join: ElementInstance) -> bool:
-        return flow.index not in join.arrived_flows
-
-    joins = scope.group_children().get(flow.target)
-    if not joins or not lacks_token(next(reversed(joins.values()))):
-        return None
-    return next(filter(lacks_token, joins.values()))
-
-
-def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:
-    """Return whether an inclusive join waits for a token that can still reach it.
-
-    In a cycle, two joins can reach each other and must not both wait. A join waits if the other reaches it only through
-    flows that have no token yet. If that does not decide it, neither waits.
-    """
-    if join.element not in other.element.upstream:
-        return True
-    return _lacks_token_of(join, other) and not _lacks_token_of(other, join)
-
-
-def _lacks_token_of(join: ElementInstance, other: ElementInstance) -> bool:
-    return find_flows_into(join.element, other.element).isdisjoint(join.arrived_flows)
 
 
 def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:

@@ -12,11 +12,13 @@ if TYPE_CHECKING:
 
 DECISIONS_FORMAT: Final = 3
 CONDITIONS_FORMAT: Final = 4
-LATEST_FORMAT: Final = CONDITIONS_FORMAT
+CONTROLS_FORMAT: Final = 5
+LATEST_FORMAT: Final = CONTROLS_FORMAT
 
 _NEEDS: Final = {
     DECISIONS_FORMAT: "Decisions, forms and cron timers need release 1.2.0",
     CONDITIONS_FORMAT: "Conditional events, ad hoc subprocesses and changes to user tasks need release 1.3.0",
+    CONTROLS_FORMAT: "Paused processes and changed limits need release 1.7.0",
 }
 
 

@@ -1,4 +1,4 @@
-"""The rows of the state: element instances, what they wait for, and messages."""
+"""The rows of the state: element instances, and what they wait for."""
 
 from __future__ import annotations
 
@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+# Roughly the memory of a row with its index entries, besides its texts.
+ELEMENT_BYTES = 280
+ITEM_BYTES = 56
+_WAIT_BYTES = 280
 # Up to this many children are searched one by one.
 FEW_CHILDREN = 16
 # Shared by all missing results, also after a snapshot is loaded.
@@ -31,13 +35,19 @@ class LoopProgress:
     An ad hoc subprocess has one without items.
     """
 
-    __slots__ = ("has_ended", "items", "results", "size_of_results")
+    __slots__ = ("has_ended", "items", "results", "size_of_items", "size_of_results")
 
     def __init__(self, items: Sequence[bytes], results: Sequence[bytes] = (), *, has_ended: bool = False) -> None:
         self.has_ended = has_ended
         self.items = list(items)
         self.results = [_NULL if it == _NULL else it for it in results] or [_NULL] * len(self.items)
+        self.size_of_items = sum(map(len, self.items)) + ITEM_BYTES * len(self.items)
         self.size_of_results = sum(map(len, self.results))
+
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that it takes."""
+        return self.size_of_items + self.size_of_results
 
     def set_result(self, index: int, result: bytes) -> None:
         """Keep the result of one item, or add one after the last."""
@@ -69,6 +79,8 @@ class ElementInstance:
 
     Attributes:
         parent: the instance around it; for a called process the call activity; None for a top-level process instance.
+        top: its `root`, or None if it is that itself.
+        tree_size: of a root, the `size` of all instances and waits in it.
         position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
         entered_children: how many children it has had. In a loop this is the next item.
         document: the variables of this scope.
@@ -95,6 +107,8 @@ class ElementInstance:
         "position",
         "previous_sibling",
         "rare_fields",
+        "top",
+        "tree_size",
         "waits",
     )
 
@@ -109,6 +123,8 @@ class ElementInstance:
         self.key = key
         self.element = element
         self.parent = parent
+        self.top: ElementInstance | None = parent and (parent.top or parent)
+        self.tree_size = 0
         self.position = -1
         # A linked list takes a fifth of the memory of a dictionary with one child, and most scopes have just one.
         self.first_child: ElementInstance | None = None
@@ -148,10 +164,13 @@ class ElementInstance:
     @property
     def root(self) -> ElementInstance:
         """The top-level process instance around this, beyond all call activities."""
-        instance = self
-        while instance.parent is not None:
-            instance = instance.parent
-        return instance
+        return self.top or self
+
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that it takes, without its waits and what is in it."""
+        loop = self.loop if self.rare_fields else None
+        return ELEMENT_BYTES + len(self.document) + (0 if loop is None else loop.size)
 
     @property
     def children(self) -> list[ElementInstance]:
@@ -222,6 +241,11 @@ class ElementInstance:
             self.kept = NO_INSTANCES
         return instance
 
+    def drop_kept(self) -> int:
+        """Forget the kept activities and return their size. They refer to this one, so they would outlive it."""
+        kept, self.kept = self.kept, NO_INSTANCES
+        return sum(it.size + it.drop_kept() for it in kept.values())
+
     def forget_progress(self) -> None:
         """Drop what only an active instance needs."""
         self.position, self.entered_children = -1, 0
@@ -246,6 +270,11 @@ class _Wait:
         self.owner = owner
         self.due = 0
 
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that it takes."""
+        return _WAIT_BYTES
+
 
 class Job(_Wait):
     """Work for a worker. `due` is its deadline while it is activated, and its retry time after a failure.
@@ -263,6 +292,16 @@ class Job(_Wait):
         self.own_headers = own_headers
         self.is_active = False
         self.is_blocked = False
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.type) + len(self.own_headers)
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it only waits for a worker."""
+        return not self.is_active and not self.is_blocked and not self.due
 
     @property
     def deadline(self) -> int:
@@ -307,8 +346,13 @@ class MessageSubscription(_Wait):
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str, correlation_key: str) -> None:
         super().__init__(key, owner)
         self.element = element
-        self.name = name
-        self.correlation_key = correlation_key
+        self.name = _copy(name)
+        self.correlation_key = _copy(correlation_key)
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`. Most have a topic of their own."""
+        return 2 * _WAIT_BYTES + len(self.name) + len(self.correlation_key)
 
     @property
     def process_id(self) -> str:
@@ -329,7 +373,12 @@ class SignalSubscription(_Wait):
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str) -> None:
         super().__init__(key, owner)
         self.element = element
-        self.name = name
+        self.name = _copy(name)
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.name)
 
 
 class ConditionSubscription(_Wait):
@@ -364,9 +413,19 @@ class Incident(_Wait):
     ) -> None:
         super().__init__(key, owner)
         self.reason = reason
-        self.message = message
+        self.message = _copy(message)
         self.step = step
         self.wait_key = wait_key
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.message)
+
+    @property
+    def stops_tree(self) -> bool:
+        """Whether nothing in its owner moves until it is resolved."""
+        return self.wait_key == self.owner.key
 
 
 class PostponedStep(_Wait):
@@ -381,3 +440,8 @@ class PostponedStep(_Wait):
 
 Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
 Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
+
+
+def _copy(text: str) -> str:
+    """Return a text of its own, as after a restart. If rows shared one, a node could accept more than it can load."""
+    return f"{text} "[:-1]

@@ -47,7 +47,7 @@ class Jobs:
     def complete(self, key: int, variables: bytes) -> None:
         """Complete a job with its result."""
         job = self._find_workable(key)
-        check_room(job.owner, variables)
+        check_room(self._tokens, job.owner, variables)
         self._tokens.emit(WaitEnded(key))
         self._tokens.complete(job.owner, variables)
 
@@ -55,7 +55,7 @@ class Jobs:
         """Schedule a retry of a job, or raise an incident if no retries are left."""
         job = self._find_workable(key)
         self._check_active(job)
-        check_room(job.owner, variables)
+        check_room(self._tokens, job.owner, variables)
         if variables != NO_VARIABLES:
             self._tokens.write(job.owner.key, variables)
         retries = max(retries, 0)
@@ -68,7 +68,7 @@ class Jobs:
     def throw_error(self, key: int, code: str, message: str, variables: bytes) -> None:
         """Let a boundary event or event subprocess catch a worker's error; without one it is an incident."""
         job = self._find_workable(key)
-        check_room(job.owner, variables)
+        check_room(self._tokens, job.owner, variables)
         if self._catcher.propagate(job.owner, EventType.ERROR, code, variables):
             return
         reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")

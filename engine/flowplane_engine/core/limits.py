@@ -7,18 +7,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.documents import merge
+from flowplane_engine.core.budgets import StepHeld
+from flowplane_engine.core.documents import measure_growth, merge, split
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.core.variables import visible_document, visible_size
+from flowplane_engine.core.room import MEGABYTE
+from flowplane_engine.core.tokens import CannotContinue, Tokens
+from flowplane_engine.core.variables import select_visible, visible_document, visible_size
 
 if TYPE_CHECKING:
-    from collections.abc import Sized
+    from collections.abc import Callable, Sized
 
     from flowplane_engine.core.instances import ElementInstance
 
-MEGABYTE = 1024 * 1024
 # After this many steps or bytes of variables, the rest of a command is postponed so that other commands can run.
 MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
@@ -79,17 +80,20 @@ def has_room(instance: ElementInstance, variables: bytes) -> bool:
     return len(merge(visible_document(instance), variables)) <= max(size, MAX_VISIBLE_BYTES)
 
 
-def require_room(instance: ElementInstance, variables: bytes) -> None:
+def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> None:
     """Check that an instance can get variables that it has produced itself.
 
     Raises:
         CannotContinue: it cannot.
+        StepHeld: it cannot now.
     """
     if not has_room(instance, variables):
         raise CannotContinue(IncidentReason.LIMIT, _describe_lack_of_room(instance))
+    if not tokens.budgets.room.allows(len(variables)):
+        raise StepHeld
 
 
-def check_room(instance: ElementInstance, variables: bytes) -> None:
+def check_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> None:
     """Check that an instance can get variables that a client has sent.
 
     Raises:
@@ -97,6 +101,10 @@ def check_room(instance: ElementInstance, variables: bytes) -> None:
     """
     if not has_room(instance, variables):
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, _describe_lack_of_room(instance))
+    if not (room := tokens.budgets.room).allows(len(variables)):
+        # Many workers send back all variables.
+        patch = split(variables)
+        room.check_growth(measure_growth(select_visible(tokens.state.documents, instance, patch), patch))
 
 
 def _describe_lack_of_room(instance: ElementInstance) -> str:
@@ -113,4 +121,13 @@ def find_excess(variables: bytes, receivers: int) -> str:
     return (
         f"has {len(variables):,} bytes of variables for {receivers:,} receivers; together these can be at most "
         f"{MAX_DELIVERED_BYTES // MEGABYTE} MB. Send fewer or smaller variables."
+    )
+
+
+def start_slice(tokens: Tokens) -> Callable[[], bool]:
+    """Return a function that tells whether a call may take on one more item."""
+    last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
+    last_effort = tokens.count_effort() + MAX_EFFORT
+    return lambda: (
+        len(tokens.events) <= last_event and tokens.written_bytes <= last_byte and tokens.count_effort() <= last_effort
     )

@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from flowplane_engine.core.events import IncidentReason, LoopItemCompleted, LoopStarted, Step
-from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE
+from flowplane_engine.core.instances import ELEMENT_BYTES, ITEM_BYTES
+from flowplane_engine.core.limits import MAX_VISIBLE_BYTES
+from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, decode_json, encode_json
 
@@ -31,7 +33,9 @@ class Loops:
     def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
         """Evaluate the items and return an action that starts the first ones."""
         assert element.loop is not None
-        items = encode_json(element.loop.items.evaluate(context, "list"))
+        values = element.loop.items.evaluate(context, "list")
+        items = encode_json(values)
+        self._tokens.budgets.require_growth(instance, len(items) + ITEM_BYTES * len(values))
 
         def start() -> None:
             self._tokens.written_bytes += len(items)
@@ -51,6 +55,8 @@ class Loops:
         first, count = instance.entered_children, len(progress.items)
         at_once = ITEMS_AT_ONCE if not loop.is_sequential else 0 if instance.child_count else 1
         last = min(first + at_once, count)
+        self._tokens.budgets.require_growth(instance, ELEMENT_BYTES * (last - first))
+        self._tokens.chains.note_items(count)
         for index in range(first, last):
             child = self._tokens.enter(instance, body, index)
             local: dict[str, Any] = {"loopCounter": index + 1}

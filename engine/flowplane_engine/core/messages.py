@@ -20,6 +20,7 @@ from flowplane_engine.core.events import (
 from flowplane_engine.core.instances import MessageSubscription
 from flowplane_engine.core.limits import find_excess
 from flowplane_engine.core.message_buffer import Message
+from flowplane_engine.core.message_quota import check_message
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverMessage, ReturnMessage, Subscribe
@@ -60,7 +61,7 @@ class MessageBroker:
         """Publish and correlate a message, and return its key.
 
         Raises:
-            CommandRejected: a message with this id is still kept, or too many processes would get its variables.
+            CommandRejected: a message with this id is still kept, or there is no room for it or its variables.
         """
         state = self._state
         earlier = state.messages.by_id.get((name, correlation_key, message_id))
@@ -70,6 +71,7 @@ class MessageBroker:
                 f"A message {name!r} with the id {message_id!r} and the same correlation key has been published "
                 "already and has not expired.",
             )
+        check_message(self._tokens, (name, correlation_key), variables, is_kept=ttl_ms > 0)
         # One instance of each process gets it.
         processes = {
             *state.message_subscriptions.by_process((name, correlation_key)),
@@ -102,6 +104,7 @@ class MessageBroker:
         processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
         if not processes and not remote:
             return Correlation(0, [], [])
+        check_message(self._tokens, topic, variables, is_kept=False)
         message = self._add(name, correlation_key, variables, len(processes), traceparent=traceparent)
         instance_keys = self._offer(message, processes)
         self._tokens.emit(MessageExpired(message.key))

@@ -167,7 +167,7 @@ class Modifier:
             raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
         around = {"", target.id, *(scope.id for scope in scopes)}
         for scope_id, variables in activation.variables:
-            check_room(ancestor, variables)
+            check_room(self._tokens, ancestor, variables)
             if scope_id not in around:
                 raise _invalid(f"The element {scope_id!r} is not a scope around {target.id!r}.")
         return _Entry(activation, ancestor, self.find_path(ancestor.element, target.id))

@@ -20,6 +20,7 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
     Messages and signals that were delivered in the lost records are lost with them.
     """
     if sender.partition == FIRST_PARTITION:
+        yield sender.controls
         yield from sender.resources.by_key.values()
         for it in sender.processes.values():
             yield AddProcess(it.key, it.version, it.id, it.resource_name, it.xml, it.element_ids, it.start_messages)

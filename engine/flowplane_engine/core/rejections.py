@@ -12,6 +12,7 @@ class RejectionCode(Enum):
     INVALID_ARGUMENT = "invalid argument"
     INVALID_STATE = "invalid state"
     ALREADY_EXISTS = "already exists"
+    NO_ROOM = "no room"
 
 
 class CommandRejected(Exception):

@@ -60,10 +60,13 @@ class ReturnMessage(_Request, tag=5):
 
 
 class DeliverSignal(_Request, tag=6):
-    """A signal was broadcast on the sender."""
+    """A signal was broadcast on the sender. If a model has thrown it, the other fields continue its `core.chains`."""
 
     name: str
     variables: bytes
+    chain: int = 0
+    steps: int = 0
+    causes: tuple[str, ...] = ()
 
 
 class AddDecisions(_Request, tag=7):
@@ -84,7 +87,16 @@ class AddForm(_Request, tag=8):
     form_id: str
 
 
+class Controls(_Request, tag=9):
+    """What people have set for the whole cluster, on the first partition. A limit of 0 means its default."""
+
+    paused: tuple[str, ...] = ()
+    instance_megabytes: int = 0
+    chain_steps: int = 0
+    message_megabytes: int = 0
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
-    AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal | AddResource
+    AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal | AddResource | Controls
 )

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import snapshot_rows as rows
 from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.events import RemoteSubscribed
+from flowplane_engine.core.events import ControlsChanged, RemoteSubscribed
 from flowplane_engine.core.instances import (
     ConditionSubscription,
     ElementInstance,
@@ -68,6 +68,7 @@ def list_tables(state: State) -> rows.Tables:
         rows.pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
         state.format,
         list(state.resources.by_key.values()),
+        state.controls,
     )
 
 
@@ -135,6 +136,7 @@ def load_state(data: bytes | memoryview) -> State:
     tables = rows.read_tables(data)
     state = State(tables.partition, len(tables.other_partitions) + 1)
     state.format = tables.format
+    state.apply(ControlsChanged(tables.controls))
     for resource in tables.resources:
         state.resources.add(resource)
     for other in tables.other_partitions:
@@ -151,8 +153,7 @@ def load_state(data: bytes | memoryview) -> State:
     _load_instances(state, rows.unpack(tables.instances, rows.INSTANCES))
     for row in rows.unpack(tables.waits, rows.WAITS):
         wait = _load_wait(state, row)
-        state.waits[wait.key] = wait
-        wait.owner.waits += (wait,)
+        state.add_wait(wait)
     for m in rows.unpack(tables.messages, rows.MESSAGES):
         message = Message(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
         message.received_by, message.traceparent = m.received_by, m.traceparent
@@ -166,7 +167,8 @@ def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
     """Build the instance tree. Each row comes after its parent's row."""
     kept: dict[int, ElementInstance] = {}
     for row in table:
-        parent = state.instances[row.parent_key] if row.parent_key and not row.kept_in else None
+        parent_key = row.kept_in or row.parent_key
+        parent = kept.get(parent_key) or state.instances[parent_key] if parent_key else None
         instance = ElementInstance(row.key, _element(state, row.process_key, row.element), parent)
         if row.variables != NO_VARIABLES:
             # All instances without variables share one empty document.
@@ -178,10 +180,10 @@ def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
             instance.traceparent = row.traceparent
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
-        if row.kept_in:
+        instance.root.tree_size += instance.size
+        if row.kept_in and parent is not None:
             kept[row.key] = instance
-            instance.parent = kept.get(row.kept_in) or state.instances[row.kept_in]
-            instance.parent.keep(instance)
+            parent.keep(instance)
         else:
             state.instances[row.key] = instance
             if parent is not None:

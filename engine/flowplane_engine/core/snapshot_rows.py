@@ -16,7 +16,7 @@ from msgspec.structs import astuple
 
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, Step
-from flowplane_engine.core.requests import AddResource, PartitionRequest, Subscribe
+from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -178,6 +178,7 @@ class Tables(_Row):
     remote_subscriptions: list[memoryview] = []
     format: int = 1
     resources: list[AddResource] = []
+    controls: Controls = msgspec.field(default_factory=Controls)
 
 
 _encoder = msgspec.msgpack.Encoder()

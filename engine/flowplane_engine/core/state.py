@@ -6,7 +6,6 @@ for is attached to it: jobs, timers, subscriptions, incidents. The other tables 
 
 from __future__ import annotations
 
-import heapq
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any
 
@@ -15,8 +14,10 @@ from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
-from flowplane_engine.core.documents import OpenDocuments
+from flowplane_engine.core.documents import NO_VARIABLES, OpenDocuments
+from flowplane_engine.core.due_times import DueTimes
 from flowplane_engine.core.instances import (
+    ELEMENT_BYTES,
     ConditionSubscription,
     ElementInstance,
     Incident,
@@ -31,11 +32,12 @@ from flowplane_engine.core.instances import (
 from flowplane_engine.core.message_buffer import Message, MessageBuffer
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
+from flowplane_engine.core.requests import Controls
 from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.topics import Subscriptions, discard
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from flowplane_engine.bpmn.graph import Condition, Element, Process
     from flowplane_engine.core.requests import Subscribe
@@ -43,9 +45,7 @@ if TYPE_CHECKING:
 HOUR_MS = 3_600_000
 # A little over a year. Billing reads the counts much sooner.
 HOURS_KEPT = 10_000
-# The queue of due times is rebuilt when it has grown by this many entries since the last time, or by a quarter of all
-# waits: most of its entries no longer matter by then, and a rebuild looks at every wait.
-NEW_DUE_ENTRIES = 1000
+_EMPTY_ELEMENT_BYTES = ELEMENT_BYTES + len(NO_VARIABLES)
 
 
 class State:
@@ -59,6 +59,7 @@ class State:
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
+        self.controls = Controls()
         self.resources = Resources()
         self.processes: dict[int, Process] = {}
         self.latest: dict[str, Process] = {}
@@ -86,8 +87,10 @@ class State:
         self.message_starts: dict[str, dict[str, Element]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
         self.locked_keys: dict[tuple[str, str], int] = {}
-        self.due: list[tuple[int, int]] = []
-        self._due_after_rebuild = 0
+        self.due = DueTimes(self.waits, self.messages)
+        # The ids of the paused processes, and the keys of the instance trees that an incident stops.
+        self.paused: frozenset[str] = frozenset()
+        self.stopped: set[int] = set()
         self.appliers = self._find_appliers()
 
     def apply(self, event: e.Event) -> None:
@@ -136,7 +139,7 @@ class State:
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
-            e.ClockSetBack: self._set_clock_back,
+            e.ClockSetBack: lambda event: self.due.set_back(event.milliseconds),
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
             e.RequestSent: self._send_request,
@@ -147,6 +150,7 @@ class State:
             e.MessageReturned: lambda event: self.messages.mark_returned(event.key, event.process_id),
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
+            e.ControlsChanged: self._change_controls,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
@@ -204,6 +208,7 @@ class State:
     def _add_instance(self, key: int, element: Element, parent: ElementInstance | None) -> ElementInstance:
         self.last_key = key
         instance = self.instances[key] = ElementInstance(key, element, parent)
+        (instance.top or instance).tree_size += _EMPTY_ELEMENT_BYTES
         if parent is not None:
             parent.add_child(instance)
         return instance
@@ -220,13 +225,19 @@ class State:
         instance.waits = ()
         if not isinstance(instance.document, bytes):
             self.documents.close(instance)
-        if instance.correlation_key:
-            self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+        root = instance.top or instance
+        root.tree_size -= instance.size
+        if instance.rare_fields:
+            if instance.correlation_key:
+                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            if event.how is not e.Exit.KEPT:
+                root.tree_size -= instance.drop_kept()
         parent = instance.parent
         if parent is not None:
             parent.remove_child(instance)
             if event.how is e.Exit.KEPT:
                 instance.forget_progress()
+                root.tree_size += instance.size
                 if parent.element.behavior is Behavior.AD_HOC_FLOW:
                     # Any flow of the subprocess can compensate it, also after its own flow has ended.
                     assert parent.parent is not None
@@ -235,15 +246,21 @@ class State:
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance = self.instances[event.key]
+        before = len(instance.document)
         self.documents.write(instance, event.variables)
+        instance.root.tree_size += len(instance.document) - before
 
     def _start_loop(self, event: e.LoopStarted) -> None:
-        self.instances[event.key].loop = LoopProgress(documents.split_list(event.items))
+        instance = self.instances[event.key]
+        before, instance.loop = instance.size, LoopProgress(documents.split_list(event.items))
+        instance.root.tree_size += instance.size - before
 
     def _complete_item(self, event: e.LoopItemCompleted) -> None:
-        loop = self.instances[event.key].loop
-        assert loop is not None
-        loop.set_result(event.index, event.result)
+        instance = self.instances[event.key]
+        assert instance.loop is not None
+        before = instance.size
+        instance.loop.set_result(event.index, event.result)
+        instance.root.tree_size += instance.size - before
 
     def _end_loop(self, event: e.LoopEnded) -> None:
         loop = self.instances[event.key].loop
@@ -265,13 +282,20 @@ class State:
             del self.locked_keys[instance.element.process.id, instance.correlation_key]
             self.locked_keys[element.process.id, instance.correlation_key] = instance.key
         instance.element, instance.child_index = element, None
+        if self.paused:
+            self._update_holds([instance])
 
     # What instances wait for ----------------------------------------------------------------------------------------
 
-    def _add_wait(self, wait: Wait) -> None:
+    def add_wait(self, wait: Wait) -> None:
+        """Attach the newest wait to its owner."""
         self.last_key = wait.key
         self.waits[wait.key] = wait
         wait.owner.waits += (wait,)
+        wait.owner.root.tree_size += wait.size
+        if isinstance(wait, Incident) and wait.stops_tree:
+            self.stopped.add(wait.wait_key)
+            self._update_holds(wait.owner.walk())
 
     def _end_wait(self, event: e.WaitEnded) -> None:
         wait = self.waits.pop(event.key)
@@ -279,10 +303,14 @@ class State:
         self._remove_from_index(wait)
 
     def _remove_from_index(self, wait: Wait) -> None:
+        wait.owner.root.tree_size -= wait.size
         match wait:
             case Job():
                 self._hide_job(wait)
                 self.user_tasks.pop(wait.key, None)
+            case Incident(stops_tree=True):
+                self.stopped.discard(wait.wait_key)
+                self._update_holds(wait.owner.walk())
             case MessageSubscription():
                 self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
@@ -296,7 +324,7 @@ class State:
 
     def _create_job(self, event: e.JobCreated) -> None:
         job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
-        self._add_wait(job)
+        self.add_wait(job)
         self._offer_job(job)
         if job.type == NATIVE_USER_TASK_TYPE:
             self.user_tasks[job.key] = job
@@ -305,7 +333,7 @@ class State:
         job = self._job(event.key)
         self._hide_job(job)
         job.is_active = True
-        self._set_due(job, event.deadline)
+        self.due.schedule(job, event.deadline)
 
     def _release_job(self, event: e.JobReleased) -> None:
         job = self._job(event.key)
@@ -316,7 +344,7 @@ class State:
         job = self._job(event.key)
         self._hide_job(job)
         job.is_active, job.is_blocked, job.retries = False, event.retries < 1, event.retries
-        self._set_due(job, event.retry_at)
+        self.due.schedule(job, event.retry_at)
         if not event.retry_at and not job.is_blocked:
             self._offer_job(job)
 
@@ -324,10 +352,12 @@ class State:
         self._job(event.key).retries = event.retries
 
     def _update_deadline(self, event: e.JobDeadlineUpdated) -> None:
-        self._set_due(self._job(event.key), event.deadline)
+        self.due.schedule(self._job(event.key), event.deadline)
 
     def _change_headers(self, event: e.JobHeadersChanged) -> None:
-        self._job(event.key).own_headers = event.headers
+        job = self._job(event.key)
+        job.owner.root.tree_size += len(event.headers) - len(job.own_headers)
+        job.own_headers = event.headers
 
     def _job(self, key: int) -> Job:
         job = self.waits[key]
@@ -335,7 +365,8 @@ class State:
         return job
 
     def _offer_job(self, job: Job) -> None:
-        self.ready_jobs.setdefault(job.type, OrderedDict())[job.key] = job
+        if not self.is_held(job.owner):
+            self.ready_jobs.setdefault(job.type, OrderedDict())[job.key] = job
 
     def _hide_job(self, job: Job) -> None:
         discard(self.ready_jobs, job.type, job.key)
@@ -343,32 +374,32 @@ class State:
     def _start_timer(self, event: e.TimerStarted) -> None:
         owner = self.instances[event.owner_key]
         timer = Timer(event.key, owner, _element_of(owner, event.element), event.interval, event.repetitions)
-        self._add_wait(timer)
-        self._set_due(timer, event.due)
+        self.add_wait(timer)
+        self.due.schedule(timer, event.due)
 
     def _repeat_timer(self, event: e.TimerRepeated) -> None:
         timer = self.waits[event.key]
         assert isinstance(timer, Timer)
         timer.repetitions = event.repetitions
-        self._set_due(timer, event.due)
+        self.due.schedule(timer, event.due)
 
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
         owner = self.instances[event.owner_key]
         element = _element_of(owner, event.element)
         subscription = MessageSubscription(event.key, owner, element, event.name, event.correlation_key)
-        self._add_wait(subscription)
+        self.add_wait(subscription)
         self.message_subscriptions.add(subscription)
 
     def _subscribe_to_signal(self, event: e.SignalSubscribed) -> None:
         owner = self.instances[event.owner_key]
         subscription = SignalSubscription(event.key, owner, _element_of(owner, event.element), event.name)
-        self._add_wait(subscription)
+        self.add_wait(subscription)
         self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
 
     def _subscribe_to_condition(self, event: e.ConditionSubscribed) -> None:
         owner = self.instances[event.owner_key]
         subscription = ConditionSubscription(event.key, owner, _element_of(owner, event.element))
-        self._add_wait(subscription)
+        self.add_wait(subscription)
         self._index_condition(subscription)
 
     def _index_condition(self, wait: ConditionSubscription) -> None:
@@ -376,19 +407,19 @@ class State:
             self.condition_subscriptions.setdefault(scope.key, {}).setdefault(wait.condition, {})[wait.key] = wait
 
     def _schedule_condition(self, event: e.ConditionScheduled) -> None:
-        self._set_due(self.waits[event.key], event.due)
+        self.due.schedule(self.waits[event.key], event.due)
 
     def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
         self.last_key = event.key
 
     def _raise_incident(self, event: e.IncidentRaised) -> None:
         owner = self.instances[event.owner_key]
-        self._add_wait(Incident(event.key, owner, event.reason, event.message, event.step, event.wait_key))
+        self.add_wait(Incident(event.key, owner, event.reason, event.message, event.step, event.wait_key))
 
     def _postpone_step(self, event: e.StepPostponed) -> None:
         step = PostponedStep(event.key, self.instances[event.owner_key], event.step)
-        self._add_wait(step)
-        self._set_due(step, event.due)
+        self.add_wait(step)
+        self.due.schedule(step, event.due)
 
     # Messages -------------------------------------------------------------------------------------------------------
 
@@ -399,7 +430,7 @@ class State:
         )
         message.traceparent = event.traceparent
         self.messages.add(message)
-        self._add_due(event.expires_at, event.key)
+        self.due.add(event.expires_at, event.key)
 
     # Other partitions -------------------------------------------------------------------------------------------------
 
@@ -416,40 +447,34 @@ class State:
     def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
         self.remote_subscriptions.remove((event.name, event.correlation_key), event.key)
 
-    # Due items --------------------------------------------------------------------------------------------------------
+    # What stands still ------------------------------------------------------------------------------------------------
 
-    def _set_due(self, wait: Wait, due: int) -> None:
-        wait.due = due
-        if due:
-            self._add_due(due, wait.key)
+    def is_held(self, instance: ElementInstance) -> bool:
+        """Return whether an instance's steps, timers and jobs must wait."""
+        return (instance.top or instance).key in self.stopped or instance.element.process.id in self.paused
 
-    def _set_clock_back(self, event: e.ClockSetBack) -> None:
-        for wait in self.waits.values():
-            if wait.due:
-                # 0 would mean never.
-                wait.due = max(wait.due - event.milliseconds, 1)
-        for message in self.messages.values():
-            message.expires_at -= event.milliseconds
-        self.rebuild_due()
+    def _change_controls(self, event: e.ControlsChanged) -> None:
+        changed = self.paused.symmetric_difference(event.controls.paused)
+        self.controls, self.paused = event.controls, frozenset(event.controls.paused)
+        self._update_holds(it for it in self.instances.values() if it.element.process.id in changed)
 
-    def _add_due(self, due: int, key: int) -> None:
-        heapq.heappush(self.due, (due, key))
-        if len(self.due) > NEW_DUE_ENTRIES + 2 * self._due_after_rebuild + len(self.waits) // 4:
-            self.rebuild_due()
+    def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
+        for instance in instances:
+            is_held = self.is_held(instance)
+            for wait in instance.waits:
+                if isinstance(wait, Job) and wait.is_ready:
+                    (self._hide_job if is_held else self._offer_job)(wait)
+                elif not is_held:
+                    self.due.schedule(wait, wait.due)
 
-    def rebuild_due(self) -> None:
-        """Rebuild the queue of due times without its stale entries."""
-        self.due = [(wait.due, wait.key) for wait in self.waits.values() if wait.due]
-        self.due += [(message.expires_at, message.key) for message in self.messages.values()]
-        heapq.heapify(self.due)
-        self._due_after_rebuild = len(self.due)
+    # Loading ----------------------------------------------------------------------------------------------------------
 
     def restore_indexes(self) -> None:
         """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
         for wait in self.waits.values():
             match wait:
                 case Job():
-                    if not wait.is_active and not wait.is_blocked and not wait.due:
+                    if wait.is_ready:
                         self._offer_job(wait)
                     if wait.type == NATIVE_USER_TASK_TYPE:
                         self.user_tasks[wait.key] = wait
@@ -462,7 +487,7 @@ class State:
         for instance in self.instances.values():
             if instance.correlation_key:
                 self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
-        self.rebuild_due()
+        self.due.rebuild()
 
 
 def _element_of(owner: ElementInstance, index: int) -> Element:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.budgets import Budgets
+from flowplane_engine.core.chains import Chains
 from flowplane_engine.core.changes import VariableChanges
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
@@ -71,6 +73,8 @@ class Tokens:
         self.new_subscriptions: deque[MessageSubscription] = deque()
         self.released_keys: deque[tuple[str, str]] = deque()
         self.changes = VariableChanges(state)
+        self.budgets = Budgets(state, self.raise_incident)
+        self.chains = Chains(state, self.budgets)
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
         self.sent_requests = 0
@@ -174,6 +178,7 @@ class Tokens:
         self.emit(ElementLeft(instance.key, how))
         if instance.element.scope is None:
             if parent is None:
+                self.budgets.allowed_bytes.pop(instance.key, None)
                 is_completed = how is not Exit.TERMINATED
                 self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed))
             if instance.correlation_key:

@@ -14,12 +14,13 @@ if TYPE_CHECKING:
 
     from google.protobuf.message import Message
 
-# Part of the protocol: clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not these.
+# Part of the protocol: clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but no other.
 REJECTION_STATUSES = {
     RejectionCode.NOT_FOUND: RpcStatus.NOT_FOUND,
     RejectionCode.INVALID_ARGUMENT: RpcStatus.INVALID_ARGUMENT,
     RejectionCode.INVALID_STATE: RpcStatus.FAILED_PRECONDITION,
     RejectionCode.ALREADY_EXISTS: RpcStatus.ALREADY_EXISTS,
+    RejectionCode.NO_ROOM: RpcStatus.RESOURCE_EXHAUSTED,
 }
 NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed)
 

@@ -6,6 +6,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
@@ -21,6 +22,7 @@ from flowplane_engine.node.tracing import TracingSwitch
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
+    from flowplane_engine.core.state import State
     from flowplane_engine.log.client import LogAccess
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.clock import EngineClock
@@ -65,6 +67,12 @@ class Node(ABC):
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
         self._folder = folder
         self._is_stopping = False
+        for replica in replicas.values():
+            replica.partition.room.list_others = partial(self.list_states, replica.id)
+
+    def list_states(self, without: int = 0) -> list[State]:
+        """Return this node's state of each partition, or of all but one."""
+        return [replica.state for replica in self.replicas.values() if replica.id != without]
 
     @abstractmethod
     async def run(self) -> None:

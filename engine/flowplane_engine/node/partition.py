@@ -16,7 +16,8 @@ from typing import Any, Protocol, TypeAlias, TypeVar
 
 from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance, ReceiptFailed
 from flowplane_engine.core.events import Event
-from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.room import Room
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
@@ -42,18 +43,26 @@ FINISHING_COMMANDS = frozenset(
     command.__name__
     for command in (
         Engine.cancel_instance,
+        Engine.cancel_instances,
         Engine.change_user_task,
         Engine.complete_job,
         Engine.complete_user_task,
+        Engine.delete_messages,
         Engine.deliver_message,
         Engine.evaluate_decision,
         Engine.fail_job,
         Engine.migrate_instance,
+        Engine.pause_process,
         Engine.resolve_incident,
+        Engine.set_limits,
         Engine.set_variables,
         Engine.throw_error,
         Engine.update_job_retries,
         Engine.update_job_timeout,
+        # The engine refuses these itself unless an instance waits for them.
+        Engine.broadcast_signal,
+        Engine.correlate_message,
+        Engine.publish_message,
     )
 )
 
@@ -68,9 +77,18 @@ class Clock(Protocol):
 class CapacitySource(Protocol):
     """The node's disk and memory."""
 
+    memory_limit_bytes: int
+
     @property
     def shortage(self) -> Shortage | None:
         """The current shortage, if any."""
+
+    @property
+    def max_growth(self) -> int:
+        """How many bytes one step may add while memory is full."""
+
+    def note_growth(self, size: int) -> None:
+        """Count bytes that the state has got."""
 
 
 @dataclass(slots=True)
@@ -133,6 +151,7 @@ class Partition:
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
+        self.room = Room(capacity.memory_limit_bytes)
         self._clock = clock
         self._capacity = capacity
         self._is_leading = False
@@ -188,6 +207,7 @@ class Partition:
         self._admit(command, size)
         result = self.execute(command, *args, **kwargs)
         self._open_bytes += size
+        self._capacity.note_growth(size)
         self.request_commit()
         return result
 
@@ -227,6 +247,10 @@ class Partition:
                 if not waiting:
                     self._ends.pop(instance_key, None)
 
+    def read_ms(self) -> int:
+        """Return the engine's time."""
+        return self._clock.read_ms()
+
     def check_leading(self) -> None:
         """Raise `Unavailable` when commands are not accepted."""
         if self._failure is not None:
@@ -251,12 +275,18 @@ class Partition:
         engine = self.engine
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
-        complete_events = len(engine.events)
+        if (shortage := self._capacity.shortage) is not None or self.room.refusal:
+            self.room.refusal = "" if shortage is None else shortage.message
+            self.room.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
+        complete_events, written_bytes = len(engine.events), engine.written_bytes
         self.counts.commands += 1
         try:
             return command(*args, **kwargs)
-        except CommandRejected:
-            self.counts.rejections += 1
+        except CommandRejected as rejection:
+            if rejection.code is RejectionCode.NO_ROOM:
+                self.counts.refusals += 1
+            else:
+                self.counts.rejections += 1
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
             self.counts.failures += 1
@@ -264,6 +294,8 @@ class Partition:
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
             raise CommandFailed from None
+        finally:
+            self._capacity.note_growth(engine.written_bytes - written_bytes)
 
     async def wait_for_disk(self) -> None:
         """Return once everything that is in memory now is on disk, and no other node has written since."""
@@ -294,6 +326,7 @@ class Partition:
             Exception: what `write` raises; then it is not known whether the last batch is on disk.
         """
         self.engine = engine
+        engine.take_over(self.room)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -389,7 +422,7 @@ class Partition:
         if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
-                self.execute(self.engine.process_due, pauses_tokens=shortage is Shortage.MEMORY_FULL)
+                self.execute(self.engine.process_due)
         self._wake.set()
 
     def _set_timer(self) -> None:

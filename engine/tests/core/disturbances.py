@@ -20,7 +20,7 @@ def disturb(scenario, random, wait):
     """Apply a random action to a wait. Return whether a join may now wait for a token that was removed."""
     engine = scenario.engine
     match random.choice(
-        ["time", "node", "migrate", "end", "repeat", "variables", "improvise", "nonsense", *["event"] * 5]
+        ["time", "node", "migrate", "end", "repeat", "variables", "improvise", "nonsense", "pause", *["event"] * 5]
     ):
         case "time":
             scenario.wait(1)
@@ -36,6 +36,15 @@ def disturb(scenario, random, wait):
             scenario.do(engine.set_variables, wait.owner.key, variables, is_local=random.random() < 0.5)
         case "improvise" if subprocesses := find_ad_hoc_subprocesses(scenario):
             improvise(scenario, random, random.choice(subprocesses))
+        case "pause":
+            process_id = wait.owner.element.process.id
+            scenario.do(engine.pause_process, process_id)
+            scenario.do(engine.set_variables, wait.owner.key, b'{"new":%d}' % random.randrange(2, 7))
+            if not isinstance(wait, Job):
+                react(scenario, random, wait)
+            scenario.wait(1)
+            scenario.do(engine.pause_process, process_id, is_paused=False)
+            scenario.wait(0.01)
         case "nonsense":
             expect_no_change(scenario, random, wait)
         case "end" if not wait.owner.is_process_instance:

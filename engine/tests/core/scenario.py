@@ -162,5 +162,8 @@ def indexes(state):
         "kept": {name: sorted(entries) for name, entries in state.messages.by_topic.items()},
         "ids": {name: message.key for name, message in state.messages.by_id.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
+        "sizes": {key: instance.tree_size for key, instance in state.instances.items()},
+        "held": (state.paused, state.stopped),
+        "unreceived": (state.messages.unreceived_bytes, dict(state.messages.unreceived_by_name)),
         "locked": state.locked_keys,
     }

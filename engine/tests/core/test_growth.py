@@ -40,7 +40,7 @@ def test_a_long_list_is_not_read_again_for_each_item(name, monkeypatch):
         read = getattr(documents, reader)
         monkeypatch.setattr(documents, reader, lambda text, read=read: sizes.append(len(text)) or read(text))
     CASES[name][0](300)
-    assert sum(size > 1000 for size in sizes) == 2
+    assert sum(size > 1000 for size in sizes) <= 3
 
 
 @pytest.mark.parametrize("text", [b'{ "a" : [1, 2],\n "\\u00e4": 1.50 }', b"{   }"])

@@ -6,7 +6,8 @@ import msgspec
 import pytest
 from flowplane_engine.core import limits
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.limits import MAX_CALL_DEPTH, MAX_STEPS, MEGABYTE
+from flowplane_engine.core.limits import MAX_CALL_DEPTH, MAX_STEPS
+from flowplane_engine.core.room import MEGABYTE
 from tests.bpmn.build import (
     call,
     catch,

@@ -4,6 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.room import Room
 from tests.bpmn.build import (
     boundary,
     catch,
@@ -175,9 +176,11 @@ def test_while_tokens_are_paused_deadlines_pass_and_messages_expire():
     scenario.publish("paid", ttl=60)
     scenario.engine.set_time(NOON + 60_000)
 
-    scenario.do(scenario.engine.process_due, pauses_tokens=True)
+    scenario.engine.take_over(room := Room(max_growth=0))
+    scenario.do(scenario.engine.process_due)
 
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay"], 0)
+    room.max_growth = None
     scenario.wait(0)
     assert scenario.jobs() == ["pay", "remind"]
 

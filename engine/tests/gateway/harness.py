@@ -31,6 +31,10 @@ class Clock:
 
 class CapacitySource:
     shortage = None
+    memory_limit_bytes = 0
+
+    def note_growth(self, size):
+        pass
 
 
 class Harness:

@@ -1,0 +1,28 @@
+"""Pauses processes and adjusts limits. The first partition decides, and tells the others."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.events import ControlsChanged
+from flowplane_engine.core.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.partitioning import ALL_OTHERS
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.requests import Controls
+    from flowplane_engine.core.tokens import Tokens
+
+
+def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None:
+    """Replace the cluster's controls. Raises `CommandRejected`."""
+    if controls != tokens.state.controls:
+        require_format(tokens, CONTROLS_FORMAT, max_format)
+        adopt_controls(tokens, controls)
+        tokens.send(ALL_OTHERS, controls)
+
+
+def adopt_controls(tokens: Tokens, controls: Controls) -> None:
+    """Replace this partition's controls."""
+    if controls != tokens.state.controls:
+        tokens.emit(ControlsChanged(controls))
+        tokens.budgets.read_limits()

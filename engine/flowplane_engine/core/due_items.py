@@ -1,0 +1,114 @@
+"""Processes what is due: timers, deadlines, backoffs, postponed steps and checks, and the expiry of messages."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.events import (
+    ConditionScheduled,
+    IncidentReason,
+    JobReleased,
+    MessageExpired,
+    Step,
+    TimerRepeated,
+    WaitEnded,
+)
+from flowplane_engine.core.instances import ConditionSubscription, Job, PostponedStep, Timer
+from flowplane_engine.core.limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.catching import EventCatcher
+    from flowplane_engine.core.conditions import Conditions
+    from flowplane_engine.core.execution import Execution
+    from flowplane_engine.core.tokens import Tokens
+
+
+class DueItemFailed(Exception):
+    """A timer or another due item failed unexpectedly."""
+
+    def __init__(self, key: int) -> None:
+        super().__init__(f"item {key}")
+        self.key = key
+
+
+class DueItems:
+    """An item that must wait leaves the queue, and is put back when its reason is over.
+
+    Attributes:
+        waits_for_memory: some have left it because memory was full.
+    """
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, conditions: Conditions, execution: Execution) -> None:
+        self.waits_for_memory = False
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+        self._conditions = conditions
+        self._execution = execution
+        self._sizes = InstanceSizes(tokens.state.instances)
+
+    def process(self) -> None:
+        """Process some items. Raises `DueItemFailed`."""
+        state, may_go_on = self._state, start_slice(self._tokens)
+        if self.waits_for_memory and self._tokens.budgets.room.max_growth is None:
+            self.waits_for_memory = False
+            state.due.rebuild()
+        # Those that must wait make no events.
+        for _ in range(10 * MAX_DUE_EVENTS):
+            if not may_go_on() or (item := state.due.take(state.now)) is None:
+                break
+            due, key = item
+            try:
+                self._process_item(key, due)
+                self._execution.run()
+            except Exception as error:
+                raise DueItemFailed(key) from error
+        if not self.waits_for_memory:
+            self._tokens.chains.forget_before(state.due.first)
+
+    def _process_item(self, key: int, due: int) -> None:
+        if key in self._state.messages:
+            self._tokens.emit(MessageExpired(key))
+            return
+        wait = self._state.waits.get(key)
+        if wait is None or wait.due != due:
+            return
+        if not isinstance(wait, Job):
+            if self._state.is_held(wait.owner):
+                return
+            if self._tokens.budgets.room.max_growth is not None:
+                self.waits_for_memory = True
+                return
+            self._tokens.chains.resume(wait.owner, due)
+        match wait:
+            case Job():
+                self._tokens.emit(JobReleased(key))
+            case Timer():
+                self._catcher.fire_timer(wait)
+            case PostponedStep():
+                self._tokens.emit(WaitEnded(key))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
+                else:
+                    self._tokens.steps.append((wait.owner, wait.step))
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._conditions.block(wait, IncidentReason.LIMIT, excess)
+                else:
+                    self._tokens.changes.unchecked[key] = wait
+
+    def set_aside(self, key: int) -> None:
+        """Turn an item that always fails into an incident."""
+        wait = self._state.waits.get(key)
+        message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
+        match wait:
+            case Timer():
+                self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.BEGIN, key)
+            case PostponedStep():
+                self._tokens.emit(WaitEnded(key))
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                self._conditions.block(wait, IncidentReason.INTERNAL, message)

@@ -1,0 +1,64 @@
+"""Moves tokens along sequence flows, and joins them at parallel and inclusive gateways."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.routes import find_flows_into
+from flowplane_engine.core.events import Step, TokenArrived
+
+if TYPE_CHECKING:
+    from flowplane_engine.bpmn.graph import SequenceFlow
+    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.tokens import Tokens
+
+
+def take_flow(tokens: Tokens, parent: ElementInstance, flow: SequenceFlow) -> None:
+    """Move a token along a flow. At a join it waits, in an instance of the gateway, for the other flows."""
+    target = flow.target
+    if target.behavior is not Behavior.JOIN:
+        tokens.enter(parent, target, flow.index)
+        return
+    join = _find_join(parent, flow) or tokens.place(parent, target, flow.index)
+    tokens.emit(TokenArrived(join.key, flow.index))
+    if len(join.arrived_flows) == target.incoming:
+        tokens.steps.append((join, Step.FINISH))
+    elif target.upstream:
+        tokens.steps.append((join, Step.CONTINUE))
+
+
+def finish_complete_join(tokens: Tokens, instance: ElementInstance) -> None:
+    """Finish an inclusive join once no token can reach it any more."""
+    assert instance.parent is not None
+    upstream = instance.element.upstream
+    groups = (group for element, group in instance.parent.group_children().items() if element in upstream)
+    if not any(_waits_for(instance, other) for group in groups for other in group.values()):
+        tokens.steps.append((instance, Step.FINISH))
+
+
+def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | None:
+    """Return the oldest instance of a flow's gateway that lacks its token. All newer ones lack it too."""
+
+    def lacks_token(join: ElementInstance) -> bool:
+        return flow.index not in join.arrived_flows
+
+    joins = scope.group_children().get(flow.target)
+    if not joins or not lacks_token(next(reversed(joins.values()))):
+        return None
+    return next(filter(lacks_token, joins.values()))
+
+
+def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:
+    """Return whether an inclusive join waits for a token that can still reach it.
+
+    In a cycle, two joins can reach each other and must not both wait. A join waits if the other reaches it only through
+    flows that have no token yet. If that does not decide it, neither waits.
+    """
+    if join.element not in other.element.upstream:
+        return True
+    return _lacks_token_of(join, other) and not _lacks_token_of(other, join)
+
+
+def _lacks_token_of(join: ElementInstance, other: ElementInstance) -> bool:
+    return find_flows_into(join.element, other.element).isdisjoint(join.arrived_flows)

@@ -1,0 +1,39 @@
+"""Decides whether there is room for a message, by what it would do."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.room import MEGABYTE
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.topics import Topic
+
+# The end of the quota is for names that take little of it, so that one misspelt name does not block the others.
+SHARE_FOR_ANY_NAME: Final = 0.9
+_SMALL_SHARE: Final = 0.05
+
+
+def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool) -> None:
+    """Raise `CommandRejected` if there is no room. A message that an instance waits for helps it to end."""
+    state, room, (name, correlation_key) = tokens.state, tokens.budgets.room, topic
+    if topic in state.message_subscriptions or topic in state.remote_subscriptions:
+        room.check_growth(len(variables))
+        return
+    room.check_new_work()
+    if not is_kept or any((it, correlation_key) not in state.locked_keys for it in state.message_starts.get(name, ())):
+        return
+    buffers = [it.messages for it in (state, *room.list_others())]
+    quota = tokens.budgets.limits.message_megabytes * MEGABYTE
+    used = sum(it.unreceived_bytes for it in buffers)
+    if used < SHARE_FOR_ANY_NAME * quota:
+        return
+    own = sum(it.unreceived_by_name[name] for it in buffers)
+    if used >= quota or own >= _SMALL_SHARE * quota:
+        raise CommandRejected(
+            RejectionCode.NO_ROOM,
+            f"No instance waits for this message, and the quota of {quota // MEGABYTE:,} MB for such messages is used "
+            f"up. Those named {name!r} take {own / MEGABYTE:,.1f} MB. Delete unwanted messages, or raise the quota.",
+        )

@@ -1,0 +1,72 @@
+"""What a node tells the core about its memory, and the limits that follow from it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.core.requests import Controls
+    from flowplane_engine.core.state import State
+
+MEGABYTE: Final = 1024 * 1024
+# A loop uses these up in about a quarter of a minute.
+_DEFAULT_STEPS: Final = 1_000_000
+# A multi-instance task with 50,000 items fits, also on the smallest size.
+_MIN_DEFAULT_MEGABYTES: Final = 48
+_DEFAULT_MEGABYTES_WITHOUT_LIMIT: Final = 512
+
+
+class Limits(NamedTuple):
+    """The limits that people can adjust."""
+
+    instance_megabytes: int
+    chain_steps: int
+    message_megabytes: int
+
+
+@dataclass(slots=True)
+class Room:
+    """Only a leader's decisions depend on this, so nodes need not agree on it.
+
+    Attributes:
+        memory_bytes: the node's limit, or 0.
+        refusal: during a shortage, why new work is rejected.
+        max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
+        list_others: returns this node's replicas of the other partitions.
+    """
+
+    memory_bytes: int = 0
+    refusal: str = ""
+    max_growth: int | None = None
+    list_others: Callable[[], Iterable[State]] = tuple
+
+    @property
+    def default_limits(self) -> Limits:
+        """A third of the memory is far above real work, and leaves the node room for everything else."""
+        third = max(self.memory_bytes // MEGABYTE // 3, _MIN_DEFAULT_MEGABYTES)
+        megabytes = third if self.memory_bytes else _DEFAULT_MEGABYTES_WITHOUT_LIMIT
+        return Limits(megabytes, _DEFAULT_STEPS, megabytes)
+
+    def find_limits(self, controls: Controls) -> Limits:
+        """Return the limits that apply."""
+        return Limits(*(getattr(controls, name) or value for name, value in self.default_limits._asdict().items()))
+
+    def allows(self, size: int) -> bool:
+        """Return whether running work may grow by this many bytes."""
+        return self.max_growth is None or size <= self.max_growth
+
+    def check_growth(self, size: int) -> None:
+        """Raise `CommandRejected` unless a client may add this many bytes to running work."""
+        if not self.allows(size):
+            reason = f"The node's memory is full, and has no room for {size:,} more bytes of variables."
+            raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Try again when instances have ended.")
+
+    def check_new_work(self) -> None:
+        """Raise `CommandRejected` during a shortage."""
+        if self.refusal:
+            raise CommandRejected(RejectionCode.NO_ROOM, self.refusal)
