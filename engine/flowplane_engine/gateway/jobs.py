@@ -135,7 +135,9 @@ class JobCalls:
             # If this node is no longer the leader, the jobs are released at their deadlines.
             with suppress(Unavailable, CommandFailed):
                 for job in jobs:
-                    self._partition.execute(self._partition.engine.release_job, job.key)
+                    # After its deadline, another worker may have it.
+                    if job.deadline > self._partition.read_ms():
+                        self._partition.execute(self._partition.engine.release_job, job.key)
                 self._partition.request_commit()
             raise
 

@@ -7,13 +7,14 @@ asked. So a worker never gets more jobs than it asked for, and its wait outlasts
 from __future__ import annotations
 
 import asyncio
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.gateway.jobs import PUSHED_JOBS, check_worker, read_wait_ms
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.stream_watch import StreamWatch
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.tasks import BackgroundTasks
 
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 
 _NO_WAIT: Final = -1
+_NO_ROOM_SECONDS: Final = 0.1
 _DEADLINE_MARGIN_MS: Final = 5000
 
 
@@ -61,14 +63,21 @@ class RoutedJobCalls:
         poll = gateway.ActivateJobsRequest(
             type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
         )
-        while reservation := await self._node.ready_jobs.reserve(request.type, PUSHED_JOBS, None):
-            # A full disk only pauses a stream.
-            with suppress(RpcError):
-                jobs = await self._take_reserved(reservation, poll, reservation.count)
-                with self._releasing_unsent(jobs):
-                    while jobs:
-                        yield jobs[0]
-                        del jobs[0]
+        node = self._node
+        with closing(StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)) as watch:
+            while reservation := await node.ready_jobs.reserve(request.type, watch.room, None):
+                if not (count := min(reservation.count, watch.room)):
+                    node.ready_jobs.release(reservation, was_empty=False)
+                    await asyncio.sleep(_NO_ROOM_SECONDS)
+                    continue
+                # A full disk only pauses a stream.
+                with suppress(RpcError):
+                    jobs = await self._take_reserved(reservation, poll, count)
+                    with self._releasing_unsent(jobs):
+                        while jobs:
+                            watch.note_sent(jobs[0].key, jobs[0].deadline, jobs[0].retries)
+                            yield jobs[0]
+                            del jobs[0]
         raise Unavailable("The node is stopping, or cannot reach its cluster. Open the stream again.")
 
     async def _take_reserved(

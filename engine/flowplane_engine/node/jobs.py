@@ -17,6 +17,7 @@ from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Job
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.errors import CommandFailed, Unavailable
+from flowplane_engine.node.stream_watch import StreamWatch
 
 T = TypeVar("T")
 
@@ -54,6 +55,9 @@ class Host(Protocol):
 
     engine: Engine
 
+    def read_ms(self) -> int:
+        """Return the engine's time."""
+
     def check_leading(self) -> None:
         """Raise `Unavailable` when this node does not lead the partition."""
 
@@ -78,9 +82,10 @@ class _HandedJob:
 class _Waiter:
     """A worker that waits for jobs."""
 
-    def __init__(self, request: JobRequest[Any], *, is_stream: bool) -> None:
+    def __init__(self, request: JobRequest[Any], watch: StreamWatch | None = None) -> None:
         self.request = request
-        self.is_stream = is_stream
+        self.watch = watch
+        self.is_stream = watch is not None
         self.is_closed = False
         self.error: Exception | None = None
         # Handed out, and not yet with the worker.
@@ -92,7 +97,8 @@ class _Waiter:
     @property
     def room(self) -> int:
         """Count the jobs that the worker can still be given."""
-        return self.request.limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
+        limit = self.request.limit if self.watch is None else self.watch.room
+        return limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
 
     def has_room_for(self, size: int) -> bool:
         # Each job of a stream is a separate response.
@@ -141,7 +147,7 @@ class JobDispatcher:
         """
         self._host.check_leading()
         self._host.check_room()
-        waiter = _Waiter(request, is_stream=False)
+        waiter = _Waiter(request)
         timer = None
         if request.wait_ms > 0:
             self._add(waiter)
@@ -168,7 +174,9 @@ class JobDispatcher:
             Unavailable: this node does not lead the partition, or no longer.
         """
         self._host.check_leading()
-        waiter = _Waiter(request, is_stream=True)
+        watch = StreamWatch(request.type, request.limit, lambda: [self._host.engine.state], self._host.read_ms)
+        waiter = _Waiter(request, watch)
+        watch.on_room = lambda: self._request_handout(waiter)
         self._add(waiter)
         try:
             while True:
@@ -182,6 +190,7 @@ class JobDispatcher:
                 await waiter.future
                 waiter.future = asyncio.get_running_loop().create_future()
         finally:
+            watch.close()
             self._close(waiter)
 
     def hand_out(self) -> None:
@@ -249,6 +258,8 @@ class JobDispatcher:
                     handed.append(_HandedJob(job.key, job.deadline, description, size))
                     waiter.pending_jobs += 1
                     waiter.pending_bytes += size
+                    if waiter.watch is not None:
+                        waiter.watch.note_sent(job.key, job.deadline, job.retries)
             if is_full or len(jobs) < count:
                 break
         if handed:

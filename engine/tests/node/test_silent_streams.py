@@ -1,0 +1,33 @@
+"""A worker that keeps its stream open and answers nothing does not keep jobs from the others."""
+
+from contextlib import suppress
+
+import grpc
+import pytest
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.node.process import NodeProcess
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.mark.parametrize("partitions", ["1", "2"])
+def test_a_stream_whose_jobs_time_out_gets_only_trials_until_it_completes_one(tmp_path, partitions):
+    with NodeProcess(tmp_path / "data", "--partitions", partitions) as node:
+        node.deploy()
+        instances = {node.create() for _ in range(20)}
+        request = pb.StreamActivatedJobsRequest(type="pay", worker="hanging", timeout=2000)
+        stream = node.gateway.StreamActivatedJobs(request, timeout=100)
+        assert {next(stream).processInstanceKey for _ in instances} == instances
+
+        trial = next(stream)
+        assert len(node.waiting_instances()) >= 15
+
+        # Trials alone would take minutes for these.
+        node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=trial.key))
+        later = {node.create() for _ in range(30)}
+        while later:
+            job = next(stream)
+            later.discard(job.processInstanceKey)
+            with suppress(grpc.RpcError):
+                node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+        stream.cancel()
