@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view import protocol
 from flowplane_engine.view.api.service import answer, answer_events
 from flowplane_engine.view.channel import Channel
-from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.disk_use import keep_within_disk
 from flowplane_engine.view.exports.traces.export import find_tracing
 from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.view.parts import View
 from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
 from flowplane_engine.view.store import retention
-from flowplane_engine.view.store.database import measure_bytes, transaction
+from flowplane_engine.view.store.database import transaction
 from flowplane_engine.view.store.tallies import store_presence
 
 if TYPE_CHECKING:
@@ -98,15 +98,11 @@ class ViewProcess:
         follower, rounds = view.follower, 0
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
-            now, used_bytes = follower.progress.now, measure_bytes(self._database)[0]
+            now = follower.progress.now
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0:
                 await _run_in_steps(retention.delete_old(self._database, now))
                 view.repairs.delete_old(now)
-            # History goes long before the tables would have to.
-            room = follower.progress.spare_bytes - 4 * MIN_SPARE_BYTES
-            for_view, for_events = share_disk(self._settings.max_bytes, room, used_bytes, view.events.used_bytes)
-            await _run_in_steps(retention.make_room(self._database, for_view, now))
-            await _run_in_steps(delete_events(view.events, for_events, now, view.monitors.make_room))
+            await _run_in_steps(keep_within_disk(view))
             rounds += 1
 
 

@@ -13,6 +13,7 @@ from flowplane_engine.view.monitors.cases import Step, StepId
 from flowplane_engine.view.monitors.instances import Instances
 from flowplane_engine.view.monitors.names import Activity
 from flowplane_engine.view.store.database import transaction
+from flowplane_engine.view.store.large_trees import SHORTENED
 from flowplane_engine.view.times import MINUTE
 
 if TYPE_CHECKING:
@@ -125,7 +126,7 @@ class EngineSteps:
                 # A restore has undone the start of another instance with this key.
                 continue
             stored = StepId(case_number, time, rank, origin)
-            is_forgotten = instance.is_partial and time <= instance.started_at
+            is_forgotten = instance.is_partial == SHORTENED or (instance.is_partial and time <= instance.started_at)
             if not is_forgotten and instance.completed.get(origin) != activity[0]:
                 # A restore has undone the step, and the instance will take it again.
                 batch.removed.append(stored)

@@ -40,7 +40,7 @@ class Instance(NamedTuple):
 
     Attributes:
         started_at: the view knows all that it has done after this time.
-        is_partial: it may have done more before.
+        is_partial: it may have done more before, or at any time if this is `SHORTENED`.
         completed: the id of each completed element's activity, by the element instance's key.
         steps: empty while it has no business key.
     """
@@ -48,7 +48,7 @@ class Instance(NamedTuple):
     business_key: str | None
     is_called: bool
     started_at: int
-    is_partial: bool
+    is_partial: int
     completed: dict[int, str]
     steps: list[Step]
 

@@ -81,7 +81,8 @@ _INDEXES: Final = {
 }
 # These columns of `elements` are no part of the layout, so that an upgrade and a downgrade keep the history. Rows that
 # release 1.5.0 has written lack them. `completed_at` is the end of an activity that was compensated afterwards.
-_ADDED_COLUMNS: Final = ("end_distance", "end_rank", "completed_at")
+# `is_final`: it has ended, and no compensation can make it active again.
+_ADDED_COLUMNS: Final = ("end_distance", "end_rank", "completed_at", "is_final")
 _LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
 # What the spans of sampled instances need. These tables are no part of the layout either.
 TRACE_TABLES: Final = {
@@ -100,6 +101,8 @@ PRAGMA cache_size = -6000;
 PRAGMA temp_store = MEMORY;
 PRAGMA secure_delete = FAST;
 CREATE TABLE IF NOT EXISTS source (identity);
+CREATE TABLE IF NOT EXISTS tree_sizes (root INTEGER PRIMARY KEY, size INT, has_changed INT);
+CREATE TEMP TABLE omitted_elements (key INTEGER PRIMARY KEY, ended_at INT);
 """
 
 
@@ -137,7 +140,7 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE TABLE {name} {columns}")
         for name, columns in _INDEXES.items():
             database.execute(f"CREATE INDEX {name} ON {columns}")
-        for name in TRACE_TABLES:
+        for name in (*TRACE_TABLES, "tree_sizes"):
             database.execute(f"DELETE FROM {name}")
         _add_columns(database)
     shrink_file(database)

@@ -11,6 +11,7 @@ from flowplane_engine.core import events as e
 from flowplane_engine.core.documents import split
 from flowplane_engine.view.store.definitions import Definitions, Role
 from flowplane_engine.view.store.end_order import EndOrder
+from flowplane_engine.view.store.large_trees import ROW_BYTES, TreeSampler
 from flowplane_engine.view.store.tallies import Change, Tallies
 from flowplane_engine.view.store.traces import Traces
 
@@ -26,7 +27,7 @@ _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EV
 # An activity that is compensated keeps the place of its first end.
 _END: Final = """
 UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
-    end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END
+    end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END, is_final = ?
 WHERE key = ? AND ended_at IS NULL"""
 
 
@@ -45,6 +46,7 @@ class Elements:
         self.definitions = Definitions(database)
         self.traces = Traces(database)
         self.order = EndOrder(database, partition)
+        self._sampler = TreeSampler(database)
         self._database = database
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -113,6 +115,7 @@ class Elements:
             (key, instance, parent, step, self.now, self.now, flows),
         )
         self.order.note_start(key)
+        self._sampler.count(instance, ROW_BYTES)
         self._remember(key, instance, step)
 
     def _add_token(self, event: e.TokenArrived) -> None:
@@ -139,7 +142,7 @@ class Elements:
         state = "terminated" if is_terminated else "completed"
         if not self.is_restoring:
             self.traces.end_span(instance, key, state, now)
-        execute(_END, (state, now, *self.order.place_end(key), key))
+        execute(_END, (state, now, *self.order.place_end(key), event.how is not e.Exit.KEPT, key))
         if step.role == Role.PROCESS:
             state = "canceled" if is_terminated else "completed"
             execute("UPDATE instances SET state = ?, ended_at = ? WHERE key = ?", (state, now, key))
@@ -150,14 +153,16 @@ class Elements:
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance, _ = self.locate(event.key)
+        rows = [
+            (instance, event.key, name, self.now, len(value), store_value(value))
+            for name, value in split(event.variables).items()
+        ]
+        self._sampler.count(instance, len(event.variables) + ROW_BYTES * len(rows))
         self._database.executemany(
             "INSERT INTO variables VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (instance, scope, name) DO UPDATE "
             "SET changed_at = excluded.changed_at, size = excluded.size, value = excluded.value "
             "WHERE value != excluded.value OR size != excluded.size",
-            [
-                (instance, event.key, name, self.now, len(value), store_value(value))
-                for name, value in split(event.variables).items()
-            ],
+            rows,
         )
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:

@@ -23,7 +23,7 @@ _RESTORED_AT_ONCE: Final = 5000
 _RESTORED_BYTES: Final = 2 * 1024 * 1024
 # What a snapshot lacks has ended while the view was not reading, and the outcome is not known.
 _END_MISSING: Final = (
-    "UPDATE instances SET is_partial = 1 WHERE state = 'active' AND +key BETWEEN :low AND :high",
+    "UPDATE instances SET is_partial = 1 WHERE NOT is_partial AND state = 'active' AND +key BETWEEN :low AND :high",
     "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
     "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",

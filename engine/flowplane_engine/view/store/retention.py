@@ -10,7 +10,7 @@ from flowplane_engine.view.times import DAY, HOUR
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
 COMPLETED_MS: Final = 7 * DAY
 # Instances that were canceled or had an incident: these are the ones that people ask about.
@@ -48,15 +48,22 @@ def delete_old(database: sqlite3.Connection, now: int) -> Iterator[None]:
         database.execute("DELETE FROM workers WHERE seen_at < ?", (now - COMPLETED_MS,))
 
 
-def make_room(database: sqlite3.Connection, max_bytes: int, now: int) -> Iterator[None]:
-    """Delete the oldest history until the file is this small, or has none left. Yields between transactions."""
+def make_room(
+    database: sqlite3.Connection, max_bytes: int, now: int, measure_exempt: Callable[[], int] = int
+) -> Iterator[None]:
+    """Delete the oldest history until the file is this small, or has none left. Yields between transactions.
+
+    `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
+    """
     for outcome, _ in _OUTCOMES:
-        while measure_bytes(database)[0] > max_bytes and _delete_instances(database, outcome, now + 1):
+        while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_instances(
+            database, outcome, now + 1
+        ):
             # Messages are kept as far back as the instances that they belong to.
             (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
             _delete_messages(database, min(oldest or now, now - HOUR))
             yield
-    while measure_bytes(database)[0] > max_bytes and _delete_messages(database, now + 1):
+    while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_messages(database, now + 1):
         yield
     if measure_bytes(database)[1] > _MAX_UNUSED_BYTES:
         shrink_file(database)
@@ -65,14 +72,20 @@ def make_room(database: sqlite3.Connection, max_bytes: int, now: int) -> Iterato
 def _delete_instances(database: sqlite3.Connection, outcome: str, before: int) -> bool:
     query = f"SELECT key FROM instances WHERE {outcome} AND started_at < ?1 AND ended_at < ?1 ORDER BY started_at"
     keys = database.execute(f"{query} LIMIT {_AT_ONCE}", (before,)).fetchall()
+    delete_instances(database, keys)
+    return bool(keys)
+
+
+def delete_instances(database: sqlite3.Connection, keys: Sequence[tuple[int]]) -> None:
+    """Delete instances that have ended."""
     with transaction(database):
+        database.executemany("DELETE FROM tree_sizes WHERE root = ?", keys)
         for table in ("elements", "variables", "incidents"):
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
         database.executemany("DELETE FROM instances WHERE key = ?", keys)
         # Afterwards, so that an export can count the instances whose spans it loses.
         for table in TRACE_TABLES:
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
-    return bool(keys)
 
 
 def _delete_messages(database: sqlite3.Connection, before: int) -> bool:

@@ -187,6 +187,8 @@ class Waits:
         self._execute("UPDATE messages SET state = 'buffered', ended_at = NULL WHERE key = ?", (event.key,))
 
     def _expire_message(self, event: e.MessageExpired) -> None:
+        if event.is_deleted:
+            self._execute("DELETE FROM messages WHERE key = ? AND state = 'buffered'", (event.key,))
         # If an instance has waited for it once, it is a duplicate or came after a timeout.
         self._execute(
             """UPDATE messages SET ended_at = ?, state = CASE WHEN EXISTS (

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.journal import Journal
+from flowplane_engine.view.store.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -23,6 +24,9 @@ _COUNT_LOSS: Final = """
 UPDATE export_positions SET lost_count = lost_count + 1
 WHERE (source = 0 AND row < old.rowid)
     OR change < (SELECT max(number) FROM changes WHERE changes.source = 0 AND changes.row = old.rowid);"""
+_COUNT_OMISSION: Final = """
+UPDATE export_positions SET lost_count = lost_count + 1 WHERE source <= 1 OR change < (
+    SELECT max(number) FROM changes WHERE changes.source = 1 AND changes.row IN (SELECT key FROM omitted_elements));"""
 
 
 class RowJournal(Journal):
@@ -34,7 +38,7 @@ class RowJournal(Journal):
         is_new INT, noted_at INT, UNIQUE (source, row, is_new));"""
 
     def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
-        triggers = []
+        triggers = [(ON_SHORTENING, _COUNT_OMISSION)]
         for source, table in enumerate(SOURCES):
             triggers += [
                 (f"INSERT ON {table}", _NOTE.format(source=source, is_new=1)),

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.journal import COPIED, Feed, Journal, Page
 from flowplane_engine.view.exports.traces.spans import Span, read_spans
+from flowplane_engine.view.store.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     import sqlite3
@@ -22,6 +23,9 @@ _LAST_OF_PAGE: Final = f"SELECT max(number) FROM (SELECT number FROM unsent_span
 _COUNT_LOSS: Final = """
 UPDATE span_positions SET lost_count = lost_count + 1
 WHERE EXISTS (SELECT 1 FROM unsent_spans WHERE instance = old.key);"""
+_COUNT_OMISSION: Final = """
+UPDATE span_positions SET lost_count = lost_count + 1
+WHERE EXISTS (SELECT 1 FROM unsent_spans WHERE instance = new.key AND element IN (SELECT key FROM omitted_elements));"""
 
 
 class SpanJournal(Journal):
@@ -32,7 +36,7 @@ class SpanJournal(Journal):
     schema = ""
 
     def _list_triggers(self, _exports: Sequence[Export]) -> list[tuple[str, str]]:
-        return [("DELETE ON instances", _COUNT_LOSS)]
+        return [("DELETE ON instances", _COUNT_LOSS), (ON_SHORTENING, _COUNT_OMISSION)]
 
     def _begin_again(self, _mark: str) -> None:
         """A rebuild queues its spans by itself, so nothing is ever copied."""

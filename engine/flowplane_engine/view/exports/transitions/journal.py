@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.view.exports.journal import COPIED, Journal
+from flowplane_engine.view.store.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,11 +48,18 @@ WHERE id = '{{export.id}}' AND (
     OR change < (SELECT max(number) FROM transitions WHERE instance = old.key)
 );"""
 _FORGET: Final = "DELETE FROM transitions WHERE instance = old.key;"
+_OMITTED: Final = """FROM transitions WHERE instance = new.key AND time <= (SELECT max(ended_at) FROM omitted_elements)
+    AND (transitions.change = 'set' OR +key IN (SELECT key FROM omitted_elements))"""
+_SHORTEN: Final = f"""
+UPDATE transition_positions SET lost_count = lost_count + 1
+WHERE (source < {COPIED} AND row < new.key) OR change < (SELECT max(number) {_OMITTED});
+DELETE {_OMITTED};"""
 _WARN: Final = """
 UPDATE transition_positions SET error_at = strftime('%s') * 1000,
     error = 'The view was rebuilt before all events were sent. Those that the log no longer had are lost.'
 WHERE change < (SELECT max(number) FROM transitions)"""
 _TRIGGERS: Final = [
+    (ON_SHORTENING, _SHORTEN),
     ("INSERT ON elements", _AT_STEP.format(change="'started'", time="new.started_at")),
     # An activity that is compensated becomes active again, but ends only once.
     (

@@ -74,7 +74,10 @@ def _read_details(database: sqlite3.Connection, note: Note) -> dict[str, Any]:
         case "raised" | "resolved":
             return read_rows(database, _INCIDENT, (note.key,))[0]
         case _:
-            started_at, worker, attempts = database.execute(_END, (note.key,)).fetchone()
+            if (end := database.execute(_END, (note.key,)).fetchone()) is None:
+                # The instance was shortened while its history was being copied.
+                return {}
+            started_at, worker, attempts = end
             duration_ms = max(note.time - started_at, 0)
             return {
                 "started_at": to_datetime(started_at),

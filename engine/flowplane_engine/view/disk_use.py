@@ -1,0 +1,31 @@
+"""Keeps the history and the outside events within the view's share of the disk."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.follower import MIN_SPARE_BYTES
+from flowplane_engine.view.store import retention
+from flowplane_engine.view.store.database import measure_bytes
+from flowplane_engine.view.store.large_trees import LargeTrees
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.view.parts import View
+
+
+def keep_within_disk(view: View) -> Iterator[None]:
+    """Delete the past of large instance trees, and then what is oldest. Yields between transactions."""
+    database, max_bytes, progress = view.database, view.settings.max_bytes, view.follower.progress
+    large, before = LargeTrees(database, max_bytes), measure_bytes(database)[0]
+    # History goes long before the tables would have to.
+    room = progress.spare_bytes - 4 * MIN_SPARE_BYTES
+    if room < 0 or before + view.events.used_bytes > max_bytes:
+        yield from large.shorten()
+    used = measure_bytes(database)[0]
+    counted = max(used - large.measure(), 0)
+    for_view, for_events = share_disk(max_bytes, room + before - used, counted, view.events.used_bytes)
+    yield from retention.make_room(database, for_view, progress.now, large.measure)
+    yield from delete_events(view.events, for_events, progress.now, view.monitors.make_room)
