@@ -68,6 +68,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     wall_ms: int = 0
     has_view: bool = False
     tracing: Tracing | None = None
+    shortage: str = ""
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

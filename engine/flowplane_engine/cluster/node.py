@@ -112,7 +112,7 @@ class ClusterNode(Node):
     def members(self) -> list[Member]:
         """See `Node`."""
         nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
-        return [Member(node.node_id, node.host, node.port, node.version) for node in nodes]
+        return [Member(node.node_id, node.host, node.port, node.version, node.shortage) for node in nodes]
 
     @property
     def routes(self) -> Routes:
@@ -244,6 +244,7 @@ class ClusterNode(Node):
             wall_ms=read_wall_ms(),
             has_view=self.serve_view is not None,
             tracing=self.tracing.current,
+            shortage=self.capacity.shortage or "",
         )
 
     async def _tick(self) -> None:

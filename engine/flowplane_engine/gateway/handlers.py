@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from flowplane_engine.gateway.controls import ControlCalls
 from flowplane_engine.gateway.decisions import DecisionCalls
 from flowplane_engine.gateway.definitions import DefinitionCalls
 from flowplane_engine.gateway.deployments import DeploymentCalls
@@ -27,6 +28,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     events = EventCalls(partition)
     definitions = DefinitionCalls(partition)
     tasks = UserTaskCalls(partition)
+    controls = ControlCalls(partition)
     return {
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
@@ -62,4 +64,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeliverMessage": events.deliver_message,
         "EvaluateConditions": events.evaluate_conditions,
         "ActivateAdHocElements": instances.activate_ad_hoc_elements,
+        "PauseProcess": controls.pause_process,
+        "SetLimits": controls.set_limits,
+        "CancelInstances": controls.cancel_instances,
+        "DeleteMessages": controls.delete_messages,
     }

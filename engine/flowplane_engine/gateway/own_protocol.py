@@ -122,6 +122,37 @@ class AdHocActivation(OwnMessage):
     cancels_remaining: bool
 
 
+class ProcessPause(OwnMessage):
+    """Pauses a process, or resumes it."""
+
+    process_id: str
+    is_paused: bool
+
+
+class NewLimits(OwnMessage):
+    """Some of `core.room.Limits`; 0 restores a default."""
+
+    limits: dict[str, int]
+
+
+class Removal(OwnMessage):
+    """A partition's instances of a process, or its messages with a name and perhaps a correlation key, up to a key."""
+
+    partition: int
+    name: str
+    correlation_key: str | None = None
+    last_key: int | None = None
+    is_dry_run: bool = False
+
+
+class Removed(OwnMessage):
+    """How many a removal has ended or would end, and the keys or correlation keys of some."""
+
+    count: int
+    samples: list[str]
+    last_key: int
+
+
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "GetProcessXml": (Lookup, Found),
@@ -138,4 +169,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "DeliverMessage": (VariablesFor, Receivers),
     "EvaluateConditions": (ConditionEvaluation, StartedInstances),
     "ActivateAdHocElements": (AdHocActivation, Done),
+    "PauseProcess": (ProcessPause, Done),
+    "SetLimits": (NewLimits, NewLimits),
+    "CancelInstances": (Removal, Removed),
+    "DeleteMessages": (Removal, Removed),
 }

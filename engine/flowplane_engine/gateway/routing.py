@@ -50,6 +50,8 @@ class Router:
         choices: dict[str, Callable[[Any], int]] = {
             "DeployResource": lambda _: FIRST_PARTITION,
             "DeployProcess": lambda _: FIRST_PARTITION,
+            "PauseProcess": lambda _: FIRST_PARTITION,
+            "SetLimits": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_next,
             "CreateProcessInstanceWithResult": self._choose_next,
             "EvaluateDecision": self._choose_next,
@@ -58,6 +60,8 @@ class Router:
             "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
             "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, len(self._node.replicas)),
             "SearchUserTasks": lambda request: request.partition,
+            "CancelInstances": lambda request: request.partition,
+            "DeleteMessages": lambda request: request.partition,
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
         return {name: partial(self._route, name, choose) for name, choose in choices.items()}

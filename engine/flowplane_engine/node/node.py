@@ -17,6 +17,7 @@ from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.ready_jobs import ReadyJobs
 from flowplane_engine.node.records import UnknownRecord
+from flowplane_engine.node.resource_use import ResourceMeter
 from flowplane_engine.node.tracing import TracingSwitch
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ class Member:
     host: str
     port: int
     version: str = __version__
+    shortage: str = ""
 
 
 class Node(ABC):
@@ -62,6 +64,7 @@ class Node(ABC):
         self.carrier = Carrier(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
+        self.resources = ResourceMeter(self, folder.path)
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
@@ -105,7 +108,7 @@ class Node(ABC):
     @property
     def members(self) -> list[Member]:
         """The running nodes, by id."""
-        return [Member(self.layout.node_id, *self.address)]
+        return [Member(self.layout.node_id, *self.address, shortage=self.capacity.shortage or "")]
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.

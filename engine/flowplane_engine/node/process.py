@@ -20,6 +20,7 @@ from flowplane_engine.node.status import NodeStatus
 from flowplane_engine.node.versions import DataVersions
 from flowplane_engine.node.view_host import ViewHost
 from flowplane_engine.rest import RestService
+from flowplane_engine.rest.controls import ControlRoutes
 from flowplane_engine.rest.view import ViewRoutes
 from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 
@@ -55,7 +56,9 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)
-    http = ViewRoutes(view, node, verifier.read_scopes if verifier else None, otherwise=rest.route)
+    http = ViewRoutes(
+        view, ControlRoutes(node, handlers), node, verifier.read_scopes if verifier else None, otherwise=rest.route
+    )
     server = RpcServer(methods(handlers, node, authorize), http.route)
     certificate = _read_certificate(settings)
     await management.start(settings.management)

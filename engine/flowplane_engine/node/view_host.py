@@ -177,7 +177,11 @@ class ViewHost:
             for it in node.replicas.values()
         }
         is_current = node.is_ready and not node.problem
-        return Progress(node.clock.read_ms(), is_current, logs, node.log_access, node.capacity.disk.spare_bytes)
+        progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, node.capacity.disk.spare_bytes)
+        progress.shortages, states = node.resources.list_shortages(), node.list_states()
+        progress.use = node.resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
+        progress.paused, progress.stopped = states[0].controls.paused, [key for it in states for key in it.stopped]
+        return progress
 
     # The process ------------------------------------------------------------------------------------------------------
 
@@ -186,7 +190,7 @@ class ViewHost:
         while not self._is_needed:
             await self._has_news.wait()
             self._has_news.clear()
-            self._is_needed |= any(replica.state.processes for replica in self._node.replicas.values())
+            self._is_needed |= any(state.processes or state.messages for state in self._node.list_states())
         loop, pause = asyncio.get_running_loop(), 0.5
         while True:
             started_at = loop.time()

@@ -103,8 +103,12 @@ class RestService:
                 result if isinstance(result, HttpResponse) else HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
             )
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            status, message = explain_error(to_rpc_error(error) if isinstance(error, NODE_ERRORS) else error, route)
-            return _to_http_error(status, message).describe(head.target)
+            return describe_error(error, route).describe(head.target)
+
+
+def describe_error(error: Exception, route: str) -> HttpError:
+    """Return the problem for whatever a handler has raised."""
+    return _to_http_error(*explain_error(to_rpc_error(error) if isinstance(error, NODE_ERRORS) else error, route))
 
 
 def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.rest.controls import NO_STORE, PREFIX, ControlRoutes
 from flowplane_engine.rest.service import check_access
 from flowplane_engine.rpc.http import HttpError, HttpResponse
 from flowplane_engine.view.protocol import Question
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host import ViewHost
     from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
 
-_PREFIX: Final = "/view/v1/"
-_NO_STORE: Final = (("cache-control", "no-store"),)
 _RETRY_SOON: Final = (("retry-after", "1"),)
 
 
@@ -30,6 +29,7 @@ class ViewRoutes:
     def __init__(
         self,
         view: ViewHost,
+        controls: ControlRoutes,
         topology: Topology,
         read_scopes: Callable[[str], frozenset[str] | None] | None,
         *,
@@ -37,18 +37,19 @@ class ViewRoutes:
     ) -> None:
         """`read_scopes` checks the authorization header; None allows all."""
         self._view = view
+        self._controls = controls
         self._topology = topology
         self._read_scopes = read_scopes
         self._otherwise = otherwise
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `HttpError`."""
-        if not head.target.startswith(_PREFIX):
+        if not head.target.startswith(PREFIX):
             return self._otherwise(head)
         scopes = check_access(head, self._read_scopes)
-        if (head.method, head.target) == ("GET", f"{_PREFIX}nodes"):
+        if (head.method, head.target) == ("GET", f"{PREFIX}nodes"):
             return self._list_nodes
-        return partial(self._respond, head, scopes)
+        return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
     async def _list_nodes(self, _body: bytes) -> HttpResponse:
         """Each node answers this itself, because it matters most while the view's node is down."""
@@ -58,11 +59,11 @@ class ViewRoutes:
             {"id": member.node_id, "leads": [it for it in partitions if topology.find_leader(it) == member.node_id]}
             for member in topology.members
         ]
-        return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=_NO_STORE)
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
-        question = Question(method, head.target.removeprefix(_PREFIX), body, scopes)
+        question = Question(method, head.target.removeprefix(PREFIX), body, scopes)
         question.content_type, question.event_headers = head.content_type, head.event_headers
         try:
             answer = await self._view.ask(question)
@@ -72,4 +73,4 @@ class ViewRoutes:
             status = HTTPStatus(answer.status)
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
             return HttpError(status, answer.detail, title=answer.title, headers=headers).describe(head.target)
-        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=_NO_STORE)
+        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=NO_STORE)

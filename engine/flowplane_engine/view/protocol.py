@@ -17,6 +17,7 @@ EVENTS_FILE: Final = "events/events.db"
 SOURCES_FILE: Final = "sources.json"
 MONITORS_FILE: Final = "monitors.json"
 EVENTS_ROUTE: Final = "POST events"
+MESSAGE_QUOTA: Final = "message_quota"
 SIGHTING_SECONDS: Final = 5.0
 
 
@@ -54,6 +55,39 @@ class LogRange(msgspec.Struct, frozen=True):
     snapshots: str
 
 
+class ProcessUse(msgspec.Struct):
+    """The memory of a process's top-level instances, with all that they have called."""
+
+    process_id: str
+    count: int = 0
+    size: int = 0
+    largest_key: str | None = None
+    largest_size: int = 0
+    is_paused: bool = False
+
+
+class MessageUse(msgspec.Struct):
+    """The memory of the kept messages with one name."""
+
+    name: str
+    count: int = 0
+    size: int = 0
+
+
+class ResourceUse(msgspec.Struct):
+    """What takes a node's memory and disk, in bytes. The lists have the largest first."""
+
+    memory_size: int
+    memory_limit: int | None
+    processes: list[ProcessUse]
+    messages: list[MessageUse]
+    unreceived_size: int
+    version_count: int
+    models_size: int
+    disk_free_size: int
+    disk_sizes: dict[str, int]
+
+
 class Progress(msgspec.Struct, tag=True):
     """The state of the view's node.
 
@@ -61,6 +95,8 @@ class Progress(msgspec.Struct, tag=True):
         now: the engine's time.
         is_current: the node has read the logs to their ends.
         spare_bytes: the disk space that the engine does not need.
+        shortages: the nodes that have each shortage now. `use` is there with any.
+        paused, stopped: the ids of the processes that a person has paused, and the instances stopped at a budget.
     """
 
     now: int
@@ -68,6 +104,10 @@ class Progress(msgspec.Struct, tag=True):
     logs: dict[int, LogRange]
     access: LogAccess | None
     spare_bytes: int
+    shortages: dict[str, list[int]] = {}
+    use: ResourceUse | None = None
+    paused: tuple[str, ...] = ()
+    stopped: list[int] = []
 
 
 class Tracing(msgspec.Struct, frozen=True):

@@ -3,8 +3,9 @@
 import grpc
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import end, process, service_task, signal, start, throw
-from tests.node.process import NodeProcess
+from tests.bpmn.build import call, end, loop, process, service_task, signal, start, throw
+from tests.node.memory_group import MEGABYTE, limited_to, sampling
+from tests.node.process import ONE_TASK, NodeProcess
 
 pytestmark = pytest.mark.faults
 
@@ -30,11 +31,69 @@ def test_new_instances_are_refused_until_others_have_ended(node):
     assert {node.create()} == node.waiting_instances()
 
 
-def test_an_endlessly_recursive_model_stops_growing(node):
+def test_a_process_that_starts_itself_stops_long_before_memory_is_short(node):
     node.deploy(process(start(event=signal("go")), throw("again", signal("go")), service_task("pay"), end()))
     node.gateway.BroadcastSignal(pb.BroadcastSignalRequest(signalName="go"))
 
-    node.wait_until(lambda: node.status()["reason"] == "memory_full", seconds=110)
+    node.wait_until(lambda: b"flowplane_engine_incidents 1" in node.request("/metrics")[1])
 
-    node.wait_until(lambda: len({node.instances_started() for _ in range(200)}) == 1)
-    assert node.status()["state"] == "serving"
+    assert node.instances_started() <= 5000
+    assert node.status()["reason"] == ""
+
+
+@pytest.mark.parametrize(
+    ("model", "variables"),
+    [
+        (
+            process(start(), call("call", "process", loop=loop("=items")), process_id="big"),
+            {"items": ["x" * 210] * 3000},
+        ),
+        (process(start(), call("call", "big"), process_id="big"), {"text": "x" * 700_000}),
+    ],
+    ids=["each item calls", "it calls itself"],
+)
+def test_one_start_gets_an_incident_and_the_node_needs_no_more_memory_after_a_restart(tmp_path, model, variables):
+    with NodeProcess(tmp_path / "data", "--memory-limit", "256") as node:
+        node.deploy(ONE_TASK, model)
+        key = node.create(variables, "big")
+        node.wait_until(lambda: b"flowplane_engine_incidents 1" in node.request("/metrics")[1])
+        assert {node.create()} == node.waiting_instances()
+        before = node.status()["memory_bytes"]
+
+        node.kill()
+        node.start()
+
+        assert node.status()["memory_bytes"] < before + 16 * MEGABYTE
+        node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
+
+
+# The smallest size, as the chart and a local region start it.
+IN_A_POD, LOCAL = ("--memory-limit", "128"), ("--memory-limit", "320", "--memory-size", "384")
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    ("options", "item_bytes", "items"),
+    [((*IN_A_POD, "--partitions", "3"), 1, 1000), (IN_A_POD, 200_000, 5), (LOCAL, 200_000, 10), (LOCAL, 3000, 500)],
+    ids=["pod, small rows", "pod, large rows", "local, large rows", "local, small rows"],
+)
+def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, options, item_bytes, items):
+    grow = service_task("hold", inputs={"copy": "=text"}, loop=loop(f"=for i in 1..{items} return i"))
+    with (
+        limited_to(384) as wrapper,
+        NodeProcess(tmp_path / "data", "--view", "yes", *options, wrapper=wrapper) as node,
+        sampling(node) as megabytes,
+    ):
+        node.deploy(process(start(), service_task("pay"), grow))
+        keys = [node.create({"text": "x" * item_bytes}) for _ in range(220)]
+        # Together, these would need much more than the size.
+        for job in node.take_jobs():
+            node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+        node.wait_until(lambda: node.status()["reason"] == "memory_full")
+
+        assert node.request("/snapshot", "POST")[0] == 200
+        node.kill()
+        node.start()
+
+        node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=keys[0]))
+        assert 128 < max(megabytes) <= 384

@@ -22,7 +22,7 @@ class ViewScenario(Scenario):
         self.database = open_database(":memory:")
         self.projection = Projection(self.database)
         self.is_following = True
-        self.position = 0
+        self.position = self.lag_ms = 0
         self.view = View(self.database, Progress(now, True, {1: LogRange(1, 0, "")}, None, 2**40), settings, None)
         super().__init__(*files, now=now, checks_each_command=False)
 
@@ -48,7 +48,7 @@ class ViewScenario(Scenario):
         store_presence(self.database, job_type, name, self.now - seconds * 1000, self.now)
 
     def request(self, path, scopes=None, method="GET", body=None, **parameters):
-        self.view.follower.progress.now = self.view.follower.as_of = self.now
+        self.view.follower.progress.now, self.view.follower.as_of = self.now + self.lag_ms, self.now
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
         return answer(self.view, Question(method, target, content, scopes))
 

@@ -50,6 +50,7 @@ def list_processes(request: ViewRequest, limit: int) -> tuple[list[Json], int]:
         process_id = item["process_id"]
         query = "SELECT count(*) FROM instances WHERE process_id = ? AND state = 'active'"
         (item["open_count"],) = database.execute(query, (process_id,)).fetchone()
+        item["is_paused"] = process_id in request.view.follower.progress.paused
         item["incident_count"] = incidents.get(process_id, 0)
         item["started_by_hour"] = started.get(process_id, [0] * _HOURS)
         (mean,) = database.execute(_PACE, (process_id, request.now - 7 * DAY)).fetchone()
@@ -87,6 +88,7 @@ def _get_process(request: ViewRequest) -> Json:
     return {
         "process_id": process_id,
         **chosen,
+        "is_paused": process_id in request.view.follower.progress.paused,
         "incident_count": sum(incidents.values()),
         "started_by_hour": _count_starts(request).get(process_id, [0] * _HOURS),
         "elements": elements,

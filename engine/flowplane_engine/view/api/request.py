@@ -62,20 +62,13 @@ class Input(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True)
-class ViewRequest:
-    """A request. `name` is the variable part of its path, and `now` the time that the view shows."""
+class Request:
+    """A request. `name` is the variable part of its path."""
 
-    view: View
-    now: int
     name: str
     parameters: dict[str, list[str]]
     body: bytes
     scopes: frozenset[str] | None
-
-    @property
-    def database(self) -> sqlite3.Connection:
-        """The view's file."""
-        return self.view.database
 
     @property
     def key(self) -> int:
@@ -117,6 +110,19 @@ class ViewRequest:
             return msgspec.json.decode(self.body.removeprefix(codecs.BOM_UTF8) or b"{}", type=kind, strict=False)
         except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
             raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
+
+
+@dataclass(frozen=True, slots=True)
+class ViewRequest(Request):
+    """A request that the view answers. `now` is the time that it shows."""
+
+    view: View
+    now: int
+
+    @property
+    def database(self) -> sqlite3.Connection:
+        """The view's file."""
+        return self.view.database
 
 
 # By method and path, as in "GET instances/{}".

@@ -90,7 +90,7 @@ async def answer_events(view: View, question: Question) -> Answer:
 def _admit(view: View, question: Question, name: str) -> ViewRequest:
     now = view.follower.as_of or view.follower.progress.now
     parameters = parse_qs(question.target.partition("?")[2], keep_blank_values=True)
-    request = ViewRequest(view, now, name, parameters, question.body, question.scopes)
+    request = ViewRequest(name, parameters, question.body, question.scopes, view, now)
     request.require(Scope.READ if question.method == "GET" else Scope.WRITE)
     return request
 

@@ -1,0 +1,71 @@
+"""One instance tree cannot evict the history of others."""
+
+from types import SimpleNamespace
+
+import pytest
+from flowplane_engine.view.disk_use import keep_within_disk
+from flowplane_engine.view.exports.rows.journal import RowJournal
+from flowplane_engine.view.exports.transitions.journal import TransitionJournal
+from flowplane_engine.view.protocol import ViewSettings
+from flowplane_engine.view.store.database import measure_bytes
+from tests.bpmn import build as b
+from tests.core.growth import PAY, each
+from tests.view.scenario import ViewScenario
+
+MAX_BYTES = 2**20
+OTHER = b.process(b.start(), PAY, process_id="other")
+BUSY = b.task("busy", inputs={"copy": "=text"}, loop=each(sequential=True))
+
+
+def run(*path, items=6000, text=200, journal=None):
+    """Return a view with 50 finished instances and a large one, and its key."""
+    scenario = ViewScenario(OTHER, b.process(b.start(), *path), settings=ViewSettings("no/folder", MAX_BYTES))
+    if journal:
+        journal(scenario.database).serve([SimpleNamespace(id="ex", since=0, includes_variables=True)])
+        scenario.database.execute(f"UPDATE {journal.positions} SET source = 4")
+    finished = [scenario.start(process_id="other") for _ in range(50)]
+    for _ in finished:
+        scenario.complete("pay")
+    key = scenario.start({"items": [0] * items, "text": "x" * text})
+    for _ in range(20):
+        scenario.wait(1)
+    assert measure_bytes(scenario.database)[0] > MAX_BYTES
+    make_room(scenario)
+    return scenario, key
+
+
+def make_room(scenario):
+    scenario.view.follower.progress.now = scenario.now
+    list(keep_within_disk(scenario.view))
+    assert scenario.ask("instances", process="other", state="completed")["total"] == 50
+
+
+def test_a_long_timeline_loses_its_middle_but_nothing_that_a_compensation_needs():
+    undo = [b.boundary("on", "book", b.compensation(), undo="undo")], [b.service_task("undo", undoes=True)]
+    before = b.task("before", loop=b.loop("=for i in 1..300 return i"))
+    scenario, key = run(before, b.task("book"), BUSY, PAY, b.throw("back", b.compensation()), *undo)
+
+    assert measure_bytes(scenario.database)[0] < MAX_BYTES
+    scenario.complete("pay")
+    instance = scenario.ask(f"instances/{key}")
+    assert instance["is_partial"] is True
+    assert instance["timeline"]["items"][0]["element_id"] == "start"
+    assert "undo" in [token["element_id"] for token in instance["tokens"]]
+
+
+def test_a_large_tree_stays_whole_while_it_runs_and_goes_first_afterwards():
+    scenario, key = run(b.call("call", "other", loop=each()), items=50, text=60_000)
+    assert scenario.ask("instances", root=key)["total"] == 51
+
+    scenario.do(scenario.engine.cancel_instance, key)
+    make_room(scenario)
+
+    assert scenario.keys(root=key) == [key]
+    assert measure_bytes(scenario.database)[0] < MAX_BYTES
+
+
+@pytest.mark.product
+@pytest.mark.parametrize("journal", [RowJournal, TransitionJournal])
+def test_an_export_that_has_not_sent_the_omitted_steps_counts_the_loss(journal):
+    scenario, _ = run(BUSY, PAY, journal=journal)
+    assert journal(scenario.database).count_lost("ex") == 1
