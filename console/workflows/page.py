@@ -21,6 +21,7 @@ from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
+from provisioning.spec import has_limits
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -57,7 +58,7 @@ class ViewPage:
     def accept(self, answer: Json) -> Json:
         """Return an answer with its times parsed, and note its age."""
         parsed: Json = _parse_times(answer)
-        self.freshness = self.freshness or parsed["view"]
+        self.freshness = self.freshness or parsed.get("view")
         return parsed
 
     def ask_part(self, *path: object, **parameters: Any) -> Json:
@@ -79,6 +80,7 @@ class ViewPage:
         shared = {
             "cluster": self.cluster,
             "cluster_id": self.cluster.row.pk,
+            "has_limits": has_limits(self.cluster.situation.release),
             "tab": self.tab,
             "freshness": self.freshness,
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",

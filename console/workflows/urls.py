@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import alerts, decoder, exports, instances, lists, overview, repairs, sources
+from console.workflows import alerts, controls, decoder, exports, instances, lists, overview, repairs, sources
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -26,6 +26,12 @@ urlpatterns = [
     path(f"{_VIEW}/exports", exports.export_list, name="view_exports"),
     path(f"{_VIEW}/exports/new", exports.export_new, name="view_export_new"),
     path(f"{_VIEW}/exports/<slug:export_id>/delete", exports.export_delete, name="view_export_delete"),
+    path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
+    path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),
+    path(f"{_VIEW}/pause-process", controls.pause, {"is_paused": True}, name="view_pause"),
+    path(f"{_VIEW}/resume-process", controls.pause, {"is_paused": False}, name="view_resume"),
+    path(f"{_VIEW}/cancel-instances", controls.remove, {"noun": "instance"}, name="view_cancel_instances"),
+    path(f"{_VIEW}/delete-messages", controls.remove, {"noun": "message"}, name="view_delete_messages"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
     path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),

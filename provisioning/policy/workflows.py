@@ -7,16 +7,23 @@ from provisioning.situation import Deletion, Situation
 from provisioning.spec import (
     FIRST_EVENTS_RELEASE,
     FIRST_EXPORTING_RELEASE,
+    FIRST_LIMITS_RELEASE,
     FIRST_VIEW_RELEASE,
     Lifecycle,
     can_export,
+    has_limits,
     has_view,
     takes_events,
 )
 
 
 def view_refusal(
-    situation: Situation, *, has_endpoint: bool, is_about_exports: bool = False, is_about_events: bool = False
+    situation: Situation,
+    *,
+    has_endpoint: bool,
+    is_about_exports: bool = False,
+    is_about_events: bool = False,
+    is_about_limits: bool = False,
 ) -> ViewUnavailable | None:
     """Return why the view cannot be asked, or None.
 
@@ -36,6 +43,11 @@ def view_refusal(
         return NoView(
             f"Engine release {situation.release} takes no outside events and has no monitors. Upgrade the cluster to "
             f"{FIRST_EVENTS_RELEASE} or later."
+        )
+    if is_about_limits and not has_limits(situation.release):
+        return NoView(
+            f"Engine release {situation.release} has no adjustable limits, and cannot pause a process or delete "
+            f"messages. Upgrade the cluster to {FIRST_LIMITS_RELEASE} or later."
         )
     if not has_view(situation.release):
         return NoView(

@@ -47,7 +47,7 @@ _NOT_ACCEPTED = (
 )
 _UNCONFIRMED = (
     "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
-    "exports, sources or monitors before you send it again."
+    "exports, sources, monitors or limits before you send it again."
 )
 
 
@@ -97,6 +97,7 @@ def send(
         has_endpoint=bool(row.endpoint_grpc),
         is_about_exports=target.startswith("exports"),
         is_about_events=target.startswith(("event", "monitors", "sources")),
+        is_about_limits=target == "limits" or (method != "GET" and target.startswith(("processes", "messages"))),
     )
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):

@@ -28,6 +28,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages/deletion"): {"name": "paid"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/sleep-calendar"): OFFICE_HOURS | {"ends": "20:00"},

@@ -130,7 +130,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
             ids |= engine.add_monitor()
         if "source_id" in route.pattern:
             ids |= engine.add_source()
-        if "/repairs/new/" in route.pattern:
+        if "/repairs/new/" in route.pattern or "process" in route.pattern or action == "cancel-instances":
             engine.deploy("orders")
             engine.start("orders")
     elif action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
@@ -221,6 +221,8 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
+                query, confirmation = {"name": "orders"}, {"preview_id": 2**51}
             confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)

@@ -17,6 +17,11 @@ CONSOLE_PAGES = (
     "alerts?webhook={request_text}",
     "exports",
     "exports/new",
+    "limits",
+    "limits/change",
+    "pause-process?name={process_id}",
+    "cancel-instances?name={process_id}",
+    "delete-messages?name={message_name}",
     "sources",
     "sources/new?kind=messages",
     "exports/new?to=kafka",
@@ -43,6 +48,7 @@ QUESTIONS = (
     *monitor_requests.QUESTIONS,
     "overview",
     "stalls",
+    "limits",
     "processes",
     "processes/{process_id}",
     "instances?process={process_id}&variable=order.customer%3D{variable}",
@@ -115,7 +121,17 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
+        self._use_controls(text)
         self.expect(200, "POST", "rebuild")
+
+    def _use_controls(self, text):
+        self.expect(200, "POST", "processes/{process_id}/pause")
+        assert self.submit("resume-process?name={process_id}")
+        self.expect(200, "POST", "processes/{process_id}/cancellation?dry_run=true")
+        self.expect(404, "POST", "processes/{request_text}/cancellation")
+        deleted = self.expect(200, "POST", "messages/deletion", {"name": text, "correlation_key": text}).json()
+        assert self.submit("delete-messages?name={request_text}", preview_id=deleted["preview_id"])
+        self.expect(400, "PATCH", "limits", {"chain_steps": text})
 
     def alert(self):
         """Create a webhook at an address that the view refuses to connect to, then test, replay and remove it."""

@@ -19,6 +19,7 @@ _STALLS = shape("Stalls", "total stuck_count", items=_STALL(many=True))
 _PROCESS = shape(
     "Process",
     "process_id name version definition_key deployed_at open_count incident_count typical_ms?",
+    is_paused=serializers.BooleanField(required=False),
     started_by_hour=numbers(),
 )
 _PROCESSES = shape("Processes", "total", items=_PROCESS(many=True))
@@ -72,6 +73,7 @@ PROCESS = answer(
         "ProcessDetail",
         "process_id incident_count",
         base=_VERSION,
+        is_paused=serializers.BooleanField(required=False),
         started_by_hour=numbers(),
         elements=serializers.DictField(child=shape("ProcessElement", "name kind open_count incident_count")()),
         versions=_VERSION(many=True),

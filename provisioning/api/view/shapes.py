@@ -18,7 +18,7 @@ def _field(member: str) -> Any:
         return serializers.DateTimeField(allow_null=allow_null)
     if name.startswith("is_"):
         return serializers.BooleanField(allow_null=allow_null)
-    if name.endswith(("_count", "_ms")) or name in _NUMBERS:
+    if name.endswith(("_count", "_ms", "_size")) or name in _NUMBERS:
         return serializers.IntegerField(allow_null=allow_null)
     return serializers.CharField(allow_null=allow_null)
 

@@ -6,7 +6,17 @@ from typing import Any
 
 from django.urls import URLPattern, path
 
-from provisioning.api.view import alerts, answers, exports, monitor_answers, monitors, requests, sources, views
+from provisioning.api.view import (
+    alerts,
+    answers,
+    controls,
+    exports,
+    monitor_answers,
+    monitors,
+    requests,
+    sources,
+    views,
+)
 from tenants.roles import Permission
 
 _INSTANCE = "instances/{instance_key}"
@@ -48,6 +58,11 @@ urlpatterns = [
     _ask(_REPAIR, "get_repair", "Read a repair's progress", answers.REPAIR, name="view-repair"),
     _ask(f"{_REPAIR}/instances", "list_outcomes", "List a repair's instances", answers.OUTCOMES, requests.OutcomeQuery),
     path("repairs/<str:repair_id>/stop", views.StopRepairView.as_view()),
+    path("limits", controls.LimitsView.as_view()),
+    path("processes/<str:process_id>/pause", controls.PauseView.as_view()),
+    path("processes/<str:process_id>/resume", controls.ResumeView.as_view()),
+    path("processes/<str:process_id>/cancellation", controls.CancellationView.as_view()),
+    path("messages/deletion", controls.MessageDeletionView.as_view()),
     path("rebuild", views.RebuildView.as_view()),
     _ask("alerts", "list_alerts", "List alerts, the newest first", answers.ALERTS, alerts.AlertQuery),
     path("alert-mails", alerts.AlertMailsView.as_view()),

@@ -1,0 +1,131 @@
+"""What uses a cluster's memory, its limits, and the ways to free it. These pages work however far the view lags."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import Any
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_GET, require_http_methods
+
+from common.errors import ControlPlaneError, InvalidRequest
+from console.views.common import status_of
+from console.workflows.page import ViewPage, view_page
+from console.workflows.words import count_of
+from provisioning.workflows import controls
+from tenants.roles import Permission
+
+_SHORTAGES = {
+    "memory_low": "Memory is nearly full, so new work is rejected.",
+    "memory_full": "Memory is full, so new work is rejected and timers wait.",
+    "disk_low": "A node’s disk is nearly full, so it rejects new work.",
+    "disk_full": "A node’s disk is full, so it rejects all commands.",
+    "message_quota": "The quota for buffered messages is nearly used up, so those that nobody waits for are rejected.",
+}
+
+
+class _LimitField(forms.IntegerField):
+    """Reads 2,000,000 and 2.000.000 alike. Django would read 2.000 as 2."""
+
+    def __init__(self, name: str, label: str, help_text: str) -> None:
+        low, high = controls.LIMIT_RANGES[name]
+        widget = forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"})
+        super().__init__(min_value=low, max_value=high, label=label, help_text=help_text, required=False, widget=widget)
+        self._unit = "mb" if name.endswith("megabytes") else "steps"
+
+    def to_python(self, value: Any) -> int | None:
+        text = str(value or "").strip().lower().removesuffix(self._unit).strip()
+        return super().to_python(
+            re.sub(r"\D", "", text) if re.fullmatch(r"[1-9]\d{0,2}([\s.,'’_]\d{3})+", text) else text
+        )
+
+
+class LimitsForm(forms.Form):
+    """An empty field means the default."""
+
+    instance_megabytes = _LimitField(
+        "instance_megabytes",
+        "Memory of one instance, in MB",
+        "With all that it has called. A larger one gets an incident at its next step.",
+    )
+    chain_steps = _LimitField("chain_steps", "Steps without a wait", "An instance that does more gets an incident.")
+    message_megabytes = _LimitField(
+        "message_megabytes",
+        "Buffered messages, in MB",
+        "Beyond this, a message that nobody waits for is rejected. None is deleted.",
+    )
+
+
+@require_GET
+@view_page("processes")
+def limits(page: ViewPage) -> HttpResponse:
+    """Show the limits, and what uses memory and disk."""
+    answer = page.ask("limits")
+    context = {
+        "use": answer["use"],
+        "shortages": [_SHORTAGES.get(name, name) for name in answer["shortages"]],
+        "limits": [(field, answer[field.name], answer["defaults"][field.name]) for field in LimitsForm()],
+        "may_change": {Permission.WORKFLOWS_WRITE, Permission.CLUSTERS_DELETE} <= page.actor.permissions,
+    }
+    return page.render("limits", context)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("processes", Permission.CLUSTERS_DELETE)
+def limits_change(page: ViewPage) -> HttpResponse:
+    """Change the limits."""
+    answer = page.ask("limits")
+    form = LimitsForm(page.request.POST if page.request.method == "POST" else None, initial=answer)
+    for name, field in form.fields.items():
+        field.help_text = f"{field.help_text} Leave it empty for the default, {answer['defaults'][name]:,}."
+    if form.is_valid():
+        try:
+            controls.set_limits(actor=page.actor, cluster=page.cluster, body=form.cleaned_data)
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            return _finish(page, "The limits were changed.")
+    return page.render("limits_change", {"form": form}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("processes", Permission.WORKFLOWS_WRITE)
+def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
+    """Confirm that a process is paused or resumed."""
+    process_id = _read_name(page)
+    if page.request.method == "POST":
+        controls.pause_process(actor=page.actor, cluster=page.cluster, process_id=process_id, is_paused=is_paused)
+        return _finish(page, f"The process was {'paused' if is_paused else 'resumed'}.")
+    return page.render("process_pause", {"name": process_id, "pauses": is_paused})
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("processes", Permission.WORKFLOWS_WRITE)
+def remove(page: ViewPage, noun: str) -> HttpResponse:
+    """Confirm the cancellation of a process's instances, or the deletion of the messages with a name."""
+    name = _read_name(page)
+    if noun == "instance":
+        send, body, done = partial(controls.cancel_instances, process_id=name), {}, "cancelled"
+    else:
+        send, body, done = partial(controls.delete_messages), {"name": name}, "deleted"
+    if preview_id := page.request.POST.get("preview_id"):
+        answer = send(actor=page.actor, cluster=page.cluster, body={**body, "preview_id": preview_id})
+        return _finish(page, f"The engine has {done} {count_of(answer['count'], noun)}.")
+    preview = send(actor=page.actor, cluster=page.cluster, body={**body, "dry_run": True})
+    return page.render("removal", {"name": name, "noun": noun, "preview": preview})
+
+
+def _read_name(page: ViewPage) -> str:
+    names = page.request.GET.getlist("name")
+    if len(names) != 1 or not names[0] or len(page.request.GET) != 1:
+        raise InvalidRequest("The address must have one name, and nothing else. Check the link that led you here.")
+    return names[0]
+
+
+def _finish(page: ViewPage, sentence: str) -> HttpResponse:
+    messages.success(page.request, sentence)
+    return redirect(page.url("limits"))
