@@ -11,6 +11,7 @@ from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.follower import Follower
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
+from flowplane_engine.view.repairs.previews import Previews
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.sources.sources import Sources, Surroundings
 from flowplane_engine.view.stalls.finder import StallFinder
@@ -41,6 +42,7 @@ class View:
         self.events = EventStore(self.follower, settings)
         self.event_commits = GroupCommits(self.events)
         self.stalls = StallFinder(database)
+        self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
         self.sources = Sources(Surroundings(self.events, self.follower, settings, send_command))

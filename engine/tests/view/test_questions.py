@@ -94,7 +94,7 @@ def numbers(shop, **filters):
         ({"variable": "cart.items[0].sku = A-4"}, [4]),
         ({"variable": "isPaid = true", "state": "completed"}, [1]),
         ({"variable": "isPaid", "process": "process"}, [2, 1]),
-        ({"variable": "id = '; DROP TABLE instances; --"}, []),
+        ({"variable": 'id = "\'; DROP TABLE instances; --"'}, []),
     ],
 )
 @pytest.mark.parametrize("few", [1, 5000], ids=["walking", "sorting"])

@@ -1,7 +1,7 @@
 """Repairs on a real node. One has succeeded when the view shows it."""
 
 import pytest
-from tests.bpmn.build import end, exclusive, process, service_task, start, when
+from tests.bpmn.build import end, exclusive, loop, process, service_task, start, when
 from tests.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.rest.client import assert_refused, result_of
@@ -132,3 +132,14 @@ def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(cli
 def test_an_unclear_repair_is_refused(client, body, status, text):
     client.ask("overview")
     assert_refused(client.request("POST", "repairs", json=body), status, text)
+
+
+@pytest.mark.product
+def test_the_retry_of_one_error_leaves_the_other_errors_of_the_same_instance(client):
+    client.deploy(process(start(), service_task("each", loop=loop("=[1,2]")), end(), process_id="both"))
+    key = client.start("both")
+    for job, message in zip(client.take_jobs("each"), ("Card declined", "Timeout"), strict=True):
+        client.post(f"jobs/{job['jobKey']}/failure", retries=0, errorMessage=message)
+    (stall,) = (it for it in client.ask("stalls")["items"] if it["summary"] == "Timeout")
+    assert finish(client, begin(client, {"type": "retry"}, filter={"stall": stall["id"]})) == [("succeeded", None)]
+    assert [it["message"] for it in client.ask("incidents", instance=key)["items"]] == ["Card declined"]

@@ -36,6 +36,9 @@ class InstanceFilter(Page, kw_only=True):
     element: str = ""
     stall: str = ""
     variable: Annotated[list[str], msgspec.Meta(max_length=10)] = []
+    message: str = ""
+    key: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
+    incident: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
     root: Key | None = None
     started_after: datetime | None = None
     started_before: datetime | None = None
@@ -59,6 +62,22 @@ def select_instances(request: ViewRequest, wanted: InstanceFilter) -> Listing:
     return listing
 
 
+def select_incidents(request: ViewRequest, wanted: InstanceFilter) -> tuple[str, list[Any]] | None:
+    """Return the condition on open incidents with its values, if the filter means only some of them."""
+    conditions: list[str] = []
+    values: list[Any] = []
+    if wanted.message:
+        conditions.append("contains_text(message, ?)")
+        values.append(wanted.message)
+    if wanted.incident:
+        conditions.append(f"key IN ({', '.join(map(str, wanted.incident))})")
+    for stall in request.view.stalls.find(request.now) if wanted.stall else ():
+        if stall.id == wanted.stall and stall.tokens and stall.tokens.table == "incidents":
+            conditions.append(stall.tokens.condition)
+            values += stall.tokens.values
+    return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
+
+
 def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[str, list[Any], str]]:
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
     subsets: list[tuple[str, list[Any], str]] = []
@@ -70,6 +89,10 @@ def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[st
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or wanted.state == "stuck":
         subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
+    if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
+        subsets.append((f"SELECT instance FROM incidents WHERE {incidents[0]}", incidents[1], ""))
+    if wanted.key:
+        subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
     if wanted.root is not None:
         subsets.append(("SELECT key FROM instances WHERE root = ? UNION ALL SELECT ?", [wanted.root] * 2, ""))
     for text in wanted.variable:

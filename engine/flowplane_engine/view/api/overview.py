@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view.api.processes import list_processes
 from flowplane_engine.view.api.request import Input
 from flowplane_engine.view.api.rows import convert
+from flowplane_engine.view.stalls.stall import MIXED
 from flowplane_engine.view.times import MINUTE, to_datetime
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ def describe_stall(stall: Stall) -> Json:
         "advice": stall.advice,
         "subject": stall.subject,
         "count": stall.count,
+        "is_mixed": stall.variant == MIXED,
         "since_at": to_datetime(stall.since),
         **{name: stall.place and getattr(stall.place, name) for name in _PLACE},
     }

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Annotated, Final, Literal
 
 import msgspec
 
-from flowplane_engine.view.api.instances import InstanceFilter, select_instances
+from flowplane_engine.view.api.instances import InstanceFilter, select_incidents, select_instances
+from flowplane_engine.view.api.previews import describe_preview
 from flowplane_engine.view.api.request import Input, Key, Refused, not_found
 from flowplane_engine.view.api.rows import Listing, Page, read_rows
 from flowplane_engine.view.follower import ViewState
-from flowplane_engine.view.repairs.actions import AnyAction
+from flowplane_engine.view.repairs.actions import AnyAction, Retry
 
 if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json, Routes, ViewRequest
@@ -44,6 +45,7 @@ class _NewRepair(Input, kw_only=True):
     instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
     filter: _RepairFilter | None = None
     max_instances: Key = MAX_INSTANCES
+    preview_id: str | None = None
     dry_run: bool = False
     requested_by: Annotated[str, msgspec.Meta(max_length=300)] = ""
 
@@ -60,14 +62,30 @@ def _start(request: ViewRequest) -> Json:
         detail = "The view does not show the present, so it cannot repair. Nothing was changed. Try again soon."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
+    if body.preview_id is not None:
+        if (confirmed := request.view.previews.find(body.preview_id)) is None:
+            detail = "The view no longer has this preview. Nothing was changed. Check the instances, and confirm again."
+            raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+        instances = [key for key in instances if key in confirmed]
     if body.dry_run:
-        return {"instance_count": len(instances)}
+        return describe_preview(request, instances, body.filter.variable if body.filter else [])
     if not instances:
         raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
-    return _describe(request, request.view.repairs.add(body.action, instances, body.requested_by))
+    return _describe(request, request.view.repairs.add(_narrow(request, body, instances), instances, body.requested_by))
+
+
+def _narrow(request: ViewRequest, body: _NewRepair, instances: list[int]) -> AnyAction:
+    """Keep a retry to the incidents that its filter means, because their instances may have others too."""
+    action = body.action
+    if not (isinstance(action, Retry) and body.filter and (selected := select_incidents(request, body.filter))):
+        return action
+    rows = request.database.execute(f"SELECT key, instance FROM incidents WHERE {selected[0]}", selected[1])
+    repaired = set(instances)
+    keys = frozenset(key for key, instance in rows if instance in repaired and action.includes(key))
+    return msgspec.structs.replace(action, incidents=keys)
 
 
 def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
@@ -75,7 +93,7 @@ def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
     if wanted.limit or wanted.cursor or wanted.order:
         raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
     given = msgspec.json.decode(request.body.removeprefix(codecs.BOM_UTF8))["filter"]
-    if not given or any(value in ("", None, []) for value in given.values()):
+    if not given or any(value in (None, []) or not str(value).strip() for value in given.values()):
         detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'
         raise Refused(detail)
     listing = select_instances(request, wanted)

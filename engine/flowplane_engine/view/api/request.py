@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import json
 import re
 from collections.abc import Callable
 from contextlib import contextmanager
@@ -107,9 +108,21 @@ class Request:
         """Return the JSON body. Raises `Refused`."""
         self.read_query(Input)
         try:
-            return msgspec.json.decode(self.body.removeprefix(codecs.BOM_UTF8) or b"{}", type=kind, strict=False)
+            content = self.body.removeprefix(codecs.BOM_UTF8) or b"{}"
+            body = msgspec.json.decode(content, type=kind, strict=False)
+            json.loads(content, object_pairs_hook=_refuse_repeats, parse_int=str)
         except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
             raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
+        return body
+
+
+def _refuse_repeats(members: list[tuple[str, Any]]) -> None:
+    """Only the last one would count, so a filter would lose a condition."""
+    seen = set()
+    for name, _ in members:
+        if name in seen:
+            raise Refused(f"The member {name[:100]!r} is given more than once.")
+        seen.add(name)
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,7 +39,11 @@ class _PlaceFilter(Page, kw_only=True):
     instance: Key | None = None
 
 
-class _JobFilter(_PlaceFilter, kw_only=True):
+class _FailureFilter(_PlaceFilter, kw_only=True):
+    message: str = ""
+
+
+class _JobFilter(_FailureFilter, kw_only=True):
     type: str = ""
     state: Literal["", "ready", "activated", "retrying", "blocked"] = ""
     worker: str = ""
@@ -65,7 +69,9 @@ def _read(request: ViewRequest, listing: Listing, wanted: _PlaceFilter, query: s
 
 def _list_incidents(request: ViewRequest) -> Json:
     listing = Listing("incidents", ("raised_at", "key"), is_descending=True, conditions=["ended_at IS NULL"])
-    return _read(request, listing, request.read_query(_PlaceFilter), _INCIDENT)
+    wanted = request.read_query(_FailureFilter)
+    listing.filter("contains_text(message, ?)", wanted.message)
+    return _read(request, listing, wanted, _INCIDENT)
 
 
 def _list_jobs(request: ViewRequest) -> Json:
@@ -73,6 +79,7 @@ def _list_jobs(request: ViewRequest) -> Json:
     listing.filter("name = ?", wanted.type)
     listing.filter("state = ?", wanted.state)
     listing.filter("(SELECT worker FROM elements WHERE key = owner) = ?", wanted.worker)
+    listing.filter("contains_text((SELECT failure FROM elements WHERE key = owner), ?)", wanted.message)
     return _read(request, listing, wanted, _JOB)
 
 

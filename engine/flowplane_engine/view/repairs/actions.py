@@ -42,37 +42,48 @@ class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_on
         raise NotImplementedError
 
 
-class Retry(Action, tag="retry", kw_only=True):
-    """Resolves the incidents, or those at one element. It first sets variables, and the retries of failed jobs."""
+class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
+    """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
 
     element: str = ""
     retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000)] = 1
     variables: _Variables = {}
+    incidents: frozenset[Key] | None = None
+
+    def includes(self, incident: int) -> bool:
+        """Return whether `incidents` allows this one."""
+        return self.incidents is None or incident in self.incidents
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
         query = f"SELECT key, owner FROM incidents WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
         commands = []
         for key, owner in database.execute(query, (instance, self.element)).fetchall():
+            if not self.includes(key):
+                continue
             if self.variables:
                 commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
             for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
                 commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
             commands.append(_command("POST", f"incidents/{key}/resolution"))
         if not commands:
-            raise NothingToDo(f"It has no incident{' at this element' if self.element else ''}.")
+            such = "" if self.incidents is None else "such "
+            raise NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
         return commands
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`. An incident that has come back has a new key, and one further on is another matter."""
-        found = database.execute(
-            "SELECT key > ?, message FROM incidents WHERE instance = ? AND +ended_at IS NULL AND owner <= ? "
-            f"AND {_AT_ELEMENT}",
-            (last_key, instance, last_key, self.element),
-        ).fetchone()
-        if found is not None and found[0]:
-            raise RepairFailed(f"The incident has come back: {found[1]}")
-        return "" if found is None else "The incident is still open."
+        rows = database.execute(
+            f"SELECT key, owner, ended_at, message FROM incidents WHERE instance = ? AND owner <= ? AND {_AT_ELEMENT}",
+            (instance, last_key, self.element),
+        ).fetchall()
+        owners = {owner for key, owner, *_ in rows if self.includes(key)}
+        for key, owner, ended_at, message in rows:
+            if ended_at is None and key > last_key and owner in owners:
+                raise RepairFailed(f"The incident has come back: {message}")
+            if ended_at is None and self.includes(key):
+                return "The incident is still open."
+        return ""
 
 
 class Cancel(Action, tag="cancel", kw_only=True):

@@ -35,7 +35,7 @@ _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
 _OUTDATED: Final = """
-SELECT id FROM repairs WHERE rebuilds != ?
+SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1)
     AND EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"""
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
@@ -62,7 +62,11 @@ class RepairRunner:
         """Store a repair and return its id."""
         now, kind = self._follower.progress.now, action.__struct_config__.tag
         with transaction(self._database):
-            values = kind, msgspec.json.encode(action), requested_by, now, count_rebuilds(self._database)
+            rebuilds = count_rebuilds(self._database)
+            # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
+            if isinstance(action, Retry) and action.incidents is not None:
+                rebuilds = ~rebuilds
+            values = kind, msgspec.json.encode(action), requested_by, now, rebuilds
             repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
             # They are taken from the end.
             items = ((repair, instance, now) for instance in reversed(instances))

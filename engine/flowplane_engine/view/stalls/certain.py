@@ -1,4 +1,4 @@
-"""The stalls that need no comparison with the past: incidents, overdue timers, and joins that no token can reach."""
+"""The stalls that need no comparison with the past: overdue timers, and joins that no token can reach."""
 
 from __future__ import annotations
 
@@ -13,22 +13,6 @@ if TYPE_CHECKING:
 
 # A timer is late by seconds during a change of leader or a burst.
 _OVERDUE_MS: Final = 2 * MINUTE
-_MAX_SUMMARY_LENGTH: Final = 120
-_INCIDENT_ADVICE: Final = {
-    "evaluation": "Correct the variables that the expression reads, and retry.",
-    "no_retries": "Fix the worker or the system that it calls, and retry.",
-    "uncaught_error": "Fix what made the worker throw the error and retry, or migrate to a version that catches it.",
-    "no_matching_flow": "Correct the variables that the conditions read and retry, or move the token.",
-    "process_not_found": "Deploy the called process, and retry.",
-    "decision_not_found": "Deploy the decision, and retry.",
-    "limit": "Make the instance or its variables smaller and retry, or cancel it.",
-    "internal": "Retry. If the incident comes back, report it to the platform team.",
-}
-# The key is the newest incident's, from the row that has the maximum.
-_INCIDENTS: Final = """
-SELECT s.process_id, s.element_id, i.reason, i.key, max(i.raised_at) FROM (
-    SELECT step, reason, key, max(raised_at) AS raised_at FROM incidents WHERE ended_at IS NULL GROUP BY 1, 2
-) i CROSS JOIN steps s ON s.id = i.step GROUP BY 1, 2, 3"""
 _IS_OVERDUE: Final = "kind = 'timer' AND due < ?"
 # A boundary event's timer holds the token at its activity.
 _TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owner), waits.step)"
@@ -41,19 +25,6 @@ step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
 _OPEN_JOINS: Final = """
 SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
     AND EXISTS (SELECT 1 FROM elements WHERE step = s.id AND ended_at IS NULL AND waiting_since < ?)"""
-
-
-def find_incidents(database: sqlite3.Connection) -> Iterator[Stall]:
-    """Yield a stall for each kind of open incident at each element."""
-    for process_id, element_id, kind, newest, _ in database.execute(_INCIDENTS).fetchall():
-        place = find_place(database, process_id, element_id)
-        condition = f"ended_at IS NULL AND step IN {place.step_list} AND reason = ?"
-        tokens = Tokens("incidents", "owner", "raised_at", condition, (kind,))
-        (message,) = database.execute("SELECT message FROM incidents WHERE key = ?", (newest,)).fetchone()
-        first_line = (message.strip().splitlines() or ["An incident"])[0]
-        summary = first_line if len(first_line) <= _MAX_SUMMARY_LENGTH else f"{first_line[:_MAX_SUMMARY_LENGTH]}…"
-        advice = _INCIDENT_ADVICE.get(kind, "Retry.")
-        yield Stall(Reason.INCIDENT, summary, message, advice, *tokens.summarize(database), kind, place, tokens)
 
 
 def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.view.stalls.certain import find_deadlocks, find_incidents, find_overdue_timers
+from flowplane_engine.view.stalls.certain import find_deadlocks, find_overdue_timers
+from flowplane_engine.view.stalls.incidents import IncidentGroups
 from flowplane_engine.view.stalls.messages import find_unmatched_messages
 from flowplane_engine.view.stalls.pace import Paces
 from flowplane_engine.view.stalls.stall import Reason
@@ -31,6 +32,7 @@ class StallFinder:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
+        self._incidents = IncidentGroups(database)
         self._paces = Paces(database)
         self._stalls: list[Stall] = []
         self._found_at = self._changes = -1
@@ -44,7 +46,7 @@ class StallFinder:
             started_at = time.process_time()
             explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._paces)]
             stalls = [
-                *find_incidents(database),
+                *self._incidents.find(),
                 *explained,
                 *find_unmatched_messages(database, now),
                 *find_deadlocks(database, now),
@@ -63,7 +65,12 @@ class StallFinder:
     def select_instances(self, now: int, stall_id: str = "") -> tuple[str, list[Any]]:
         """Return a query of the instances that one stall or any stall holds, and its values."""
         held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
-        queries = [tokens.select("instance") for tokens in held] or ["SELECT NULL AS instance WHERE 0"]
+        queries = ["SELECT NULL AS instance WHERE 0"]
+        if not stall_id:
+            # Every incident is in some group, so their errors need not be compared.
+            queries = ["SELECT instance FROM incidents WHERE ended_at IS NULL"]
+            held = [tokens for tokens in held if tokens.table != "incidents"]
+        queries += [tokens.select("instance") for tokens in held]
         return " UNION ALL ".join(queries), [value for tokens in held for value in tokens.values]
 
     def list_instances(self, now: int) -> list[int]:

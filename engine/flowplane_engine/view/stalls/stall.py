@@ -11,6 +11,8 @@ if TYPE_CHECKING:
     import sqlite3
 
 
+# The variant of a stall that holds incidents with different errors.
+MIXED = "mixed"
 # This lets SQLite use the index on the owners of open incidents.
 _OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
 
@@ -80,6 +82,7 @@ class Stall:
     Attributes:
         subject: the job type, the message's name, the kind of incident, or the id of the export or monitor.
         count: the tokens that it holds, or the messages or cases.
+        variant: tells apart the stalls of one subject at one place, such as different errors.
     """
 
     reason: Reason
@@ -91,12 +94,13 @@ class Stall:
     subject: str = ""
     place: Place | None = None
     tokens: Tokens | None = field(default=None, repr=False)
+    variant: str = ""
 
     @property
     def id(self) -> str:
         """The same for as long as this reason holds at this place."""
         place = (self.place.process_id, self.place.element_id) if self.place else ()
-        return hashlib.sha256(repr((self.reason.value, self.subject, place)).encode()).hexdigest()[:16]
+        return hashlib.sha256(repr((self.reason.value, self.subject + self.variant, place)).encode()).hexdigest()[:16]
 
 
 def find_place(database: sqlite3.Connection, process_id: str, element_id: str) -> Place:

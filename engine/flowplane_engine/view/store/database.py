@@ -110,6 +110,7 @@ def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
     """Open the file. Its tables start empty unless they hold this origin's log in this release's layout."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
+    database.create_function("contains_text", 2, _contains_text, deterministic=True)
     for name, columns in TRACE_TABLES.items():
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
     database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")
@@ -121,6 +122,11 @@ def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
             database.execute("INSERT INTO source VALUES (?)", (identity,))
     _add_columns(database)
     return database
+
+
+def _contains_text(text: str | None, part: str) -> bool:
+    """SQLite ignores the case of ASCII letters only. A line break counts as a space, as which a page shows it."""
+    return " ".join(part.casefold().split()) in " ".join((text or "").casefold().split())
 
 
 @contextmanager

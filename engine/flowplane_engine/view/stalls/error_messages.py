@@ -1,0 +1,44 @@
+"""Tells which messages report the same error: those that differ only in stack frames, ids, numbers and times."""
+
+from __future__ import annotations
+
+import re
+from http import HTTPStatus
+from typing import Final
+
+_MAX_LENGTH: Final = 1000
+_PYTHON_TRACE: Final = "Traceback"
+_FRAME: Final = re.compile(r'\s+at |at \S+ ?\(|\s*(File "|\.\.\. \d+ |#\d+ |goroutine \d|Traceback( \(|:?$))|\t/')
+_WORD: Final = re.compile(r"\w++(?:(?:[-.@+]|(?<=\d)[:,](?=\d))\w++)*+")
+_VARIES: Final = re.compile(r"[\d@]")
+_CODE: Final = re.compile(r"(E|ERR|ERROR|ORA|SQL|HTTP)[-_]?\d{1,5}|.*(Error|Exception)")
+_BEFORE_CODE: Final = re.compile(
+    r"((?<!zip )(?<!postal )code|status|error|errno|http|sqlstate|rules?( \d+,)*)\W{1,4}$", re.IGNORECASE
+)
+_BEFORE_STATUS: Final = re.compile(
+    r"(^|[(\[]|: |\b(answer\w*|respon\w+|return\w*|with|got|received|1\.1) )$", re.IGNORECASE
+)
+_STATUSES: Final = frozenset(str(status.value) for status in HTTPStatus)
+_MAX_CODE_LENGTH: Final = 12
+
+
+def strip_frames(message: str) -> str:
+    """Return a message in one line, without its stack frames. Python names the error after them."""
+    lines = [line for line in message.splitlines() if not _FRAME.match(line)]
+    if _PYTHON_TRACE in message:
+        lines = [line for line in lines if not line.startswith("  ")]
+    return " ".join((" ".join(lines).strip() or message)[:_MAX_LENGTH].split())
+
+
+def mask_values(text: str) -> str:
+    """Replace ids, numbers, times and mail addresses with "…". Status and error codes stay."""
+    return _WORD.sub(_mask, text) if _VARIES.search(text) else text
+
+
+def _mask(found: re.Match[str]) -> str:
+    word = found[0]
+    if not _VARIES.search(word) or _CODE.fullmatch(word):
+        return word
+    before = found.string[max(found.start() - 30, 0) : found.start()]
+    is_code = len(word) <= _MAX_CODE_LENGTH and _BEFORE_CODE.search(before)
+    return word if is_code or (word in _STATUSES and _BEFORE_STATUS.search(before)) else "…"

@@ -1,0 +1,53 @@
+"""What to do about an incident."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+_INCIDENT_ADVICE: Final = {
+    "evaluation": "Correct the variables that the expression reads, and retry.",
+    "no_retries": "Fix the worker or the system that it calls, and retry.",
+    "uncaught_error": "Fix the cause of the error and retry, or migrate to a version that catches it.",
+    "no_matching_flow": "Correct the variables that the conditions read and retry, or move the token.",
+    "process_not_found": "Deploy the called process, and retry.",
+    "decision_not_found": "Deploy the decision, and retry.",
+    "limit": "Make the instance or its variables smaller and retry, or cancel it.",
+    "internal": "Retry. If the incident comes back, report it to the platform team.",
+}
+# By the kind of incident and the engine's own words. The first that fits counts.
+_BY_MESSAGE: Final = (
+    (
+        "evaluation",
+        r"^The decision .* match, but with the hit policy",
+        "Fix the decision table: change these rules so that they do not overlap, or choose another hit policy. "
+        "Deploy it, and retry.",
+    ),
+    ("evaluation", "there is no variable '", "Set the missing variable and retry, or correct its name in the model."),
+    (
+        "evaluation",
+        "^The decision ",
+        "Check this part of the decision and its inputs. Deploy a corrected decision or set the variables, and retry.",
+    ),
+    (
+        "evaluation",
+        "is nested too deeply|no function ",
+        "Correct the expression in the model, migrate to the new version, and retry.",
+    ),
+    (
+        "process_not_found",
+        "^(?!No process with the id)",
+        "Deploy a version of the called process that a call activity can start, and retry.",
+    ),
+    (
+        "limit",
+        "keeps splitting|keeps triggering itself|infinite recursion",
+        "Correct the loop in the model and migrate to the new version, or cancel the instance.",
+    ),
+)
+
+
+def advise(kind: str, message: str) -> str:
+    """Return the advice for an incident of this kind with this message."""
+    fitting = (advice for own, pattern, advice in _BY_MESSAGE if own == kind and re.search(pattern, message))
+    return next(fitting, _INCIDENT_ADVICE.get(kind, "Retry."))

@@ -1,0 +1,87 @@
+"""A condition is read as it is meant, or refused."""
+
+import pytest
+from flowplane_engine.view.api.conditions import InvalidCondition, parse_condition
+from flowplane_engine.view.api.service import answer
+from flowplane_engine.view.protocol import Question
+from tests.bpmn.build import end, process, service_task, start
+from tests.view.scenario import ViewScenario
+
+UNCLEAR = """id != A-1 and id != A-2
+id != "A-1" AND id != "A-2"
+id != 'A-1', 'A-2'
+id != A-1, A-2
+id != A-1;A-2
+id != A-1 A-2
+id != A-1|A-2
+id != A-1 or A-2
+id!=1&&id!=2
+id != 1 zip = 2
+id != ["A-1"]
+id != (A-1)
+id != "A-1
+id != A-*
+id !== 1
+id ≠ 1
+id not in (A-1)
+id is null
+not id = 1
+"id" = 1
+paid != True
+1 < total < 5
+total > 1000 and zip = 10115
+total > 1.234,50
+total != 1,5
+total > 1 000
+total > €5
+total > 5k
+due < 31.12.2026
+due < now()"""
+
+
+@pytest.mark.parametrize("text", UNCLEAR.splitlines())
+def test_an_unclear_condition_is_refused(text):
+    with pytest.raises(InvalidCondition):
+        parse_condition(text)
+
+
+@pytest.mark.parametrize("operator", ["=", "!="])
+def test_a_single_value_needs_no_quotes(operator):
+    for value in ("A-1", "New York", "O'Brien", "OR", "R&D", "a+b@c.de", "YQ==", "https://a.de/?b=1&c=2", "01067"):
+        assert parse_condition(f"first name {operator} {value}") == ("first name", "", operator, value, ("text",))
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "types"),
+    [
+        ('a != "x, y and z"', "x, y and z", ("text",)),
+        ("a == 5", "5", ("number", "text")),
+        ("a > -1.5", "-1.5", ("number",)),
+        ("a < 2026-12-31T10:00:00Z", "2026-12-31T10:00:00Z", ("text",)),
+        ("a != true", "true", ("boolean", "text")),
+        ("a = [1,2]", "[1,2]", ("json", "text")),
+    ],
+)
+def test_a_value_has_its_types(text, value, types):
+    assert parse_condition(text)[3:] == (value, types)
+
+
+def test_a_repair_takes_only_what_its_dry_run_has_shown():
+    shop = ViewScenario(process(start(), service_task("pay"), end()))
+    keys = [shop.start({"order": {"id": f"A-{number}"}}) for number in range(3)]
+    body = {"action": {"type": "cancel"}, "filter": {"variable": ["order.id != A-1"]}}
+    preview = shop.ask("repairs", method="POST", body=body | {"dry_run": True})
+    assert preview["conditions"] == [{"name": "order.id", "operator": "!=", "value": "A-1", "types": ["text"]}]
+    assert [it["variables"][0]["value"] for it in preview["samples"]] == ['"A-0"', '"A-2"']
+    # The count stays the same.
+    shop.do(shop.engine.cancel_instance, keys[0])
+    shop.start({"order": {"id": "A-3"}})
+    assert shop.request("repairs", method="POST", body=body | {"preview_id": "lost"}).status == 409
+    repair = shop.ask("repairs", method="POST", body=body | {"preview_id": preview["preview_id"]})
+    assert [int(it["instance_key"]) for it in shop.ask(f"repairs/{repair['id']}/instances")["items"]] == keys[2:]
+
+
+def test_a_repeated_member_is_refused():
+    body = b'{"action": {"type": "cancel"}, "filter": {"variable": ["a != 1"], "variable": ["a != 2"]}}'
+    view = ViewScenario(process(start(), end())).view
+    assert "more than once" in answer(view, Question("POST", "repairs", body, None)).detail

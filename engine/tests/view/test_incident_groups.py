@@ -1,0 +1,49 @@
+"""Different errors are different stalls."""
+
+from string import ascii_lowercase
+
+import pytest
+from tests.bpmn.build import end, process, service_task, start
+from tests.view.scenario import ViewScenario
+
+JAVA = "\n\tat shop.Pay.run(Pay.java:12)\n\t... 3 more"
+PYTHON = 'Traceback (most recent call last):\n  File "pay.py", line 3\n    pay()\n'
+
+
+def fail(messages):
+    shop = ViewScenario(process(start(), service_task("pay"), end()))
+    for message in messages:
+        shop.start()
+        shop.do(shop.engine.fail_job, shop.take("pay")[0].key, 0, 0, message)
+    return shop
+
+
+@pytest.mark.parametrize(
+    ("messages", "groups"),
+    [
+        ([f"Card declined{JAVA}", f"Timeout at bank{JAVA}"] * 2, {"Card declined": 2, "Timeout at bank": 2}),
+        ([f"{PYTHON}KeyError: 'a'", f"{PYTHON}TimeoutError"], {"KeyError: 'a'": 1, "TimeoutError": 1}),
+        (["Order A-1 of a@b.de took 1.5s", "Order 404 of c@d.de took 20ms"], {"Order … of … took …": 2}),
+        (["HTTP 402", "HTTP 503"], {"HTTP 402": 1, "HTTP 503": 1}),
+        (["Failed:\nno card", "Failed:\nno bank"], {"Failed: no card": 1, "Failed: no bank": 1}),
+    ],
+)
+def test_incidents_are_grouped_by_their_error(messages, groups):
+    shop = fail(messages)
+    stalls = shop.ask("stalls")["items"]
+    assert {it["summary"]: it["count"] for it in stalls} == groups
+    assert {it["summary"]: len(shop.keys(stall=it["id"])) for it in stalls} == groups
+
+
+def test_the_rarest_errors_share_a_stall():
+    shop = fail([*ascii_lowercase, "z"])
+    mixed, frequent, *others = shop.ask("stalls")["items"]
+    assert (mixed["summary"], mixed["is_mixed"], len(shop.keys(stall=mixed["id"]))) == ("17 other errors", True, 17)
+    assert (frequent["summary"], len(others)) == ("z", 8)
+
+
+def test_lists_are_filtered_by_a_part_of_the_message():
+    shop = fail(["Überweisung\nabgelehnt", "Timeout"])
+    for path in ("instances", "incidents", "jobs"):
+        assert (len(shop.keys(path, message="überweisung ab")), shop.keys(path, message="%")) == (1, [])
+    assert shop.keys(incident=shop.keys("incidents", message="timeout")) == shop.keys(message="timeout")
