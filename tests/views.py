@@ -132,11 +132,11 @@ class ViewEngine:
         body = {"processDefinitionId": process_id, "variables": {"order": "o-1", **variables}}
         return self.command("process-instances", body)["processInstanceKey"]
 
-    def fail_job(self, process_id):
+    def fail_job(self, process_id, message="out of boxes"):
         """Raise an incident in the oldest instance whose job is ready."""
         body = {"type": process_id, "worker": "packer", "timeout": 60_000, "maxJobsToActivate": 1}
         (job,) = self.command("jobs/activation", body)["jobs"]
-        self.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": "out of boxes"})
+        self.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": message})
 
     def add_webhook(self):
         """Make a new webhook the only one, send it a test, and return the ids of both."""

@@ -28,8 +28,8 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     shown = page.ask("processes", process_id, version=version)
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
-    form = InstanceFilterForm(query)
-    kept = {name: value for name, value in form.query.items() if name in ("started", "variable")}
+    form = InstanceFilterForm(query, ("version", "cursor"))
+    kept = {name: value for name, value in form.query.items() if name in ("started", "variable", "message")}
 
     def link(element_id: str) -> str:
         return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
@@ -52,7 +52,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
     processes = sorted(page.ask("processes")["items"], key=lambda it: it["name"].casefold())
-    context = _list_instances(page, InstanceFilterForm(page.request.GET))
+    context = _list_instances(page, InstanceFilterForm(page.request.GET, ("cursor",)))
     return page.render_list("instances", context | {"processes": processes}, context["instances"])
 
 
@@ -100,7 +100,14 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm) -> Json:
     actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
-    return {"filter": form, "wanted": wanted, "instances": found, "repair_urls": repairs}
+    # The selected rows take the place of `key`.
+    kept = [
+        (name, value)
+        for name, values in wanted.items()
+        for value in (values if isinstance(values, list) else [values])
+        if name != "key"
+    ]
+    return {"filter": form, "wanted": wanted, "instances": found, "repair_urls": repairs, "kept_filters": kept}
 
 
 def _list_problems(shown: Json) -> list[Json]:

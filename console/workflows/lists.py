@@ -13,7 +13,7 @@ from console.workflows.page import Json, ViewPage, view_page
 def jobs(page: ViewPage) -> HttpResponse:
     """Show who works on each job type, and list the open jobs."""
     types = page.ask("job-types")["items"]
-    context = _read(page, "jobs", "type", "state", "worker", "process")
+    context = _read(page, "jobs", "type", "state", "worker", "process", "message")
     return page.render_list("jobs", context | {"types": types}, types, context["found"])
 
 

@@ -39,7 +39,7 @@ def attention(page: ViewPage) -> HttpResponse:
     """List the stalls with their advice, and the open incidents."""
     stalls = page.ask("stalls")
     _add_links(page, stalls["items"])
-    filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "cursor")}
+    filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "message", "cursor")}
     incidents = page.ask_part("incidents", **filters)
     return page.render_list("attention", {"stalls": stalls, "incidents": incidents}, stalls, incidents)
 
@@ -63,7 +63,7 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             stall["place_url"] = page.url("process", stall["process_id"])
             held = {"process": stall["process_id"], "stall": stall["id"]}
             stall["url"] = page.url("instances", **held)
-            if stall["reason"] == "incident":
+            if stall["reason"] == "incident" and not stall.get("is_mixed"):
                 stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
         elif stall["reason"] == "unmatched_message":
             stall["url"] = page.url("messages", name=stall["subject"], state="unmatched")

@@ -22,6 +22,7 @@ from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
 from provisioning.spec import has_limits
+from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -48,6 +49,11 @@ class ViewPage:
     def shown_list(self) -> str:
         """The fingerprint of the list in an open page that asks whether it has changed, or ""."""
         return self.request.headers.get("Shown-List", "")
+
+    @property
+    def tells_errors_apart(self) -> bool:
+        """Whether the engine groups incidents by their error, and filters by messages and keys."""
+        return tells_errors_apart(self.cluster.situation.release)
 
     def ask(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
@@ -85,6 +91,7 @@ class ViewPage:
             "freshness": self.freshness,
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
             "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
+            "tells_errors_apart": self.tells_errors_apart,
             "may_repair": Permission.WORKFLOWS_WRITE in self.actor.permissions,
             "may_read_variables": Permission.VARIABLES_READ in self.actor.permissions,
         }

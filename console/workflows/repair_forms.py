@@ -34,6 +34,7 @@ class RepairForm(forms.Form):
     # The repair takes the instances that had started when the page counted them, and no more than it has shown.
     counted_at = forms.DateTimeField(widget=forms.HiddenInput, required=False)
     shown_count = forms.IntegerField(widget=forms.HiddenInput, required=False)
+    preview_id = forms.CharField(widget=forms.HiddenInput, required=False)
 
     def offer(self, choices: RepairChoices) -> None:
         """Fill the form's lists."""
@@ -48,11 +49,12 @@ class RepairForm(forms.Form):
             name: value for name, value in self.cleaned_data.items() if value and name not in RepairForm.base_fields
         }
 
-    def show_count(self, count: int) -> None:
-        """Note the number that the page shows, also in a form that was refused."""
-        self.initial = {**self.initial, "shown_count": count}
+    def show_preview(self, preview: Json) -> None:
+        """Note the instances that the page shows, also in a form that was refused."""
+        shown = {"shown_count": preview["instance_count"], "preview_id": preview.get("preview_id")}
+        self.initial = {**self.initial, **shown}
         if isinstance(self.data, QueryDict) and self.is_bound:
-            self.data = {**self.data.dict(), "shown_count": count}
+            self.data = {**self.data.dict(), **shown}
 
 
 class _VariableForm(RepairForm):
@@ -146,6 +148,8 @@ class MigrateForm(RepairForm):
         pairs = [[part.strip() for part in line.split("=")] for line in lines]
         if not all(len(pair) == 2 and all(pair) for pair in pairs):
             raise forms.ValidationError("Write each line as old-id = new-id.")
+        if len({pair[0] for pair in pairs}) < len(pairs):
+            raise forms.ValidationError("Give each old ID only once.")
         return {pair[0]: pair[1] for pair in pairs}
 
 

@@ -61,10 +61,8 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     """Confirm a repair. The address has the key of the `instance`, or else a filter."""
     if action not in FORMS:
         raise NotFound("There is no such kind of repair.")
-    query, wanted = page.request.GET, InstanceFilterForm(page.request.GET)
+    query, wanted = page.request.GET, _read_filter(page)
     instance = page.ask("instances", read_key(query["instance"])) if "instance" in query else None
-    if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
-        raise InvalidRequest(wanted.problem or "Only open instances can be repaired. Choose another filter.")
     now = timezone.now()
     initial = {name: query.get(name, "") for name in ("element", "name", "scope_key")}
     initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
@@ -76,11 +74,13 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         form.offer(_list_choices(page, instance, wanted.query))
     is_valid = form.is_valid()
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
-    selection = {"instances": [instance["key"]]} if instance else {"filter": _pin(wanted, action, counted_at)}
+    selection = {"instances": [instance["key"]]} if instance else _select(page, wanted, action, counted_at)
     if is_valid:
         body: Json = {"action": {"type": action, **form.to_members()}, **selection}
         if shown_count := form.cleaned_data["shown_count"]:
             body["max_instances"] = shown_count
+        if preview_id := form.cleaned_data["preview_id"]:
+            body["preview_id"] = preview_id
         try:
             started = workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["id"]
         except OutcomeUnknown:
@@ -92,30 +92,59 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
             return redirect(
                 page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
             )
-    count = int(instance["state"] == "active") if instance else _count(page, selection)
-    form.show_count(count)
+    preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, selection)
+    count = preview["instance_count"]
+    form.show_preview(preview)
+    unselected = wanted.query | {"key": None, "incident": None}
     context = {
         "form": form,
         "action": action,
         "instance": instance,
         "count": count,
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
-        "conditions": wanted.describe(),
-        "back_url": page.url("instance", instance["key"]) if instance else page.url("instances", **wanted.query),
+        "preview": preview,
+        "conditions": wanted.describe()
+        if "filter" in selection
+        else [f"Instance {it}" for it in selection["instances"]],
+        "stall": _find_stall(page, wanted.query.get("stall")),
+        "back_url": page.url("instance", instance["key"]) if instance else page.url("instances", **unselected),
     }
     return page.render("repair_new", context, status_of(form))
 
 
-def _pin(wanted: InstanceFilterForm, action: str, counted_at: datetime) -> Json:
-    """Return the view's filter, without the instances that have started since the user saw their number."""
+def _read_filter(page: ViewPage) -> InstanceFilterForm:
+    """Return the filter in the address. `selected` says that it comes from a list's checkboxes."""
+    query = page.request.GET
+    own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected",)
+    wanted = InstanceFilterForm(query, own, allows_empty=False)
+    if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
+        raise InvalidRequest(wanted.problem or "Only open instances can be repaired. Choose another filter.")
+    if len(query.getlist("instance")) > 1:
+        raise InvalidRequest("The address has more than one instance. Select them in the list of instances.")
+    if "selected" in query and "key" not in query and "incident" not in query:
+        raise InvalidRequest("No row is selected. Go back, and select at least one.")
+    return wanted
+
+
+def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at: datetime) -> Json:
+    """Return what the view is to repair, without the instances that have started since the user saw their number."""
+    if "key" in wanted.query and not page.tells_errors_apart:
+        return {"instances": wanted.query["key"]}
     pinned = {"started_before": counted_at.isoformat(), **wanted.to_filter(counted_at)}
-    return pinned | ({"state": "incident"} if action == "retry" else {})
+    return {"filter": pinned | ({"state": "incident"} if action == "retry" else {})}
 
 
-def _count(page: ViewPage, selection: Json) -> int:
-    # The count does not depend on the action, whose form is not filled in yet.
+def _preview(page: ViewPage, selection: Json) -> Json:
+    # The instances do not depend on the action, whose form is not filled in yet.
     body = {"action": {"type": "retry"}, "dry_run": True, **selection}
-    return int(page.accept(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body))["instance_count"])
+    return page.accept(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body))
+
+
+def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:
+    if not stall_id:
+        return None
+    found = (it for it in page.ask("stalls")["items"] if it["id"] == stall_id)
+    return next(found, {"summary": "a stall that has ended"})
 
 
 def _read_value(page: ViewPage, instance: Json | None) -> str:

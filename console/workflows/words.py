@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from console.workflows.page import Json
+from provisioning.workflows.conditions import Condition
 
 # A mark of content.css and a word, by the kind of thing and its state in the view.
 STATES = {
@@ -57,6 +58,17 @@ REPAIR_TITLES = {
     "move": "Move",
     "migrate": "Migration",
 }
+_OPERATORS = {
+    "=": "is",
+    "!=": "is not",
+    "<": "is less than",
+    "<=": "is at most",
+    ">": "is greater than",
+    ">=": "is at least",
+    "~": "contains",
+    "exists": "exists",
+}
+_TYPES = {"text": "the text “{}”", "number": "the number {}", "json": "the JSON value {}"}
 _MISSING_VARIABLE = re.compile(r"there is no variable '([^']+)'")
 _WAITS_BY_ROLE = {
     "user_task": "Waits for a person",
@@ -68,6 +80,12 @@ _WAITS_BY_ROLE = {
 def count_of(count: int, noun: str) -> str:
     """Return "1 job" or "1,200 jobs"."""
     return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('s') else 's'}"
+
+
+def describe_condition(condition: Condition) -> str:
+    """Say how a condition on a variable is read."""
+    value = " or ".join(_TYPES.get(kind, "{}").format(condition.value) for kind in condition.types)
+    return f"The variable “{condition.variable}{condition.members}” {_OPERATORS[condition.operator]} {value}".strip()
 
 
 def instance_state(instance: Json) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -14,6 +15,7 @@ from common.errors import InvalidRequest, NotFound
 from provisioning import policy
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import change, encode, send
+from provisioning.workflows.filters import check_filter, list_samples, read_conditions
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -46,13 +48,15 @@ def ask(
         ViewUnavailable: the cluster has no view, or it cannot be asked now.
     """
     actor.require(Permission.WORKFLOWS_READ)
+    if path in ("instances", "incidents", "jobs"):
+        check_filter(cluster.situation.release, parameters or {})
     query = urlencode(parameters or {}, doseq=True, errors="replace")
     target = quote(path, safe="/%", errors="replace") + (f"?{query}" if query else "")
     return send(actor, cluster, "GET", target)
 
 
 def start_repair(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any]) -> dict[str, Any]:
-    """Start a repair in the actor's name and return it, or with `dry_run` only count its instances.
+    """Start a repair in the actor's name and return it, or with `dry_run` only preview its instances.
 
     Raises as `ask`. After `OutcomeUnknown` the transaction has an audit event, and should be committed.
     """
@@ -64,9 +68,17 @@ def start_repair(*, actor: Actor, cluster: ClusterDetail, body: Mapping[str, Any
         raise InvalidRequest(f"“action.type” must be one of: {', '.join(REPAIR_TYPES)}.", field="action")
     if not isinstance(is_dry_run, bool):
         raise InvalidRequest("“dry_run” must be true or false.", field="dry_run")
+    wanted = body.get("filter", {})
+    check_filter(cluster.situation.release, wanted)
     content = encode({**body, "requested_by": actor.label})
     if is_dry_run:
-        return send(actor, cluster, "POST", "repairs", content)
+        preview = send(actor, cluster, "POST", "repairs", content)
+        # Engines before 1.7.0 only count.
+        if "samples" not in preview:
+            has_samples = wanted and preview["instance_count"] and Permission.WORKFLOWS_READ in actor.permissions
+            preview["samples"] = list_samples(partial(ask, actor, cluster), wanted) if has_samples else []
+            preview |= {"conditions": [it.describe() for it in read_conditions(wanted)], "preview_id": None}
+        return preview
     action_name = "cluster.repair_started"
     repair = change(actor, cluster, "repairs", content, action=action_name, known={"type": (None, kind)})
     audit.record(actor, action=action_name, target=cluster.row, changes=_summarize(repair))

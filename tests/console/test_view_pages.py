@@ -113,6 +113,12 @@ def test_the_filter_narrows_the_list_and_survives_paging(user, view, view_engine
         ("repairs/new/cancel?instance=", 400, "not a number"),
         ("repairs/new/cancel?state=ended", 400, "Only open instances"),
         ("repairs/new/cancel?started=never", 400, "The filter “started” is not valid"),
+        ("instances?proces=a", 200, "There is no filter “proces”"),
+        ("repairs/new/cancel?variables=a=1", 400, "There is no filter “variables”"),
+        ("repairs/new/cancel?process=a&process=", 400, "more than once"),
+        ("repairs/new/cancel?variable=+", 400, "is empty"),
+        ("repairs/new/cancel?selected=true", 400, "No row is selected"),
+        ("repairs/new/cancel?variable=id != A-1 and id != A-2", 400, "more than one condition"),
         ("repairs/new/move", 400, "Filter the instances by their process"),
         ("repairs/new/polish", 404, "no such kind of repair"),
     ],
@@ -161,6 +167,30 @@ def test_a_repair_asks_again_if_more_instances_match_than_it_has_shown(user, vie
     assert "2 instances match now, which is more than the confirmed 1" in refused
     assert 'name="shown_count" value="2"' in refused
     assert keys_in(text_of(user, f"{view}/instances?process={process}")) == keys[::-1]
+
+
+def test_a_repair_shows_its_conditions_and_instances_and_takes_no_others(user, view, view_engine, process):
+    keys = [view_engine.start(process, order=f"A-{number}") for number in range(3)]
+    url = f"{view}/repairs/new/cancel?process={process}&variable=order != A-1"
+    text = unescape(text_of(user, url))
+    assert "The variable “order” is not the text “A-1”" in text
+    assert (keys_in(text), re.findall('order: "(.*?)"', text)) == ([keys[0], keys[2]], ["A-0", "A-2"])
+    later = view_engine.start(process)
+    repair(user, url, ">Done<", preview_id=re.search(r'name="preview_id" value="(\w+)', text)[1])
+    assert keys_in(text_of(user, f"{view}/instances?process={process}")) == [later, keys[1]]
+
+
+def test_each_error_has_its_own_retry_and_rows_can_be_selected(user, view, view_engine, process):
+    keys = [view_engine.start(process) for _ in range(2)]
+    for message in ("Card declined", "Timeout at bank"):
+        view_engine.fail_job(process, message)
+    links = re.findall(rf'href="([^"]+{process}&[^"]+)">Retry 1<', text_of(user, f"{view}/attention"))
+    declined, timed_out = (text_of(user, unescape(link)) for link in links)
+    assert (keys_in(declined), keys_in(timed_out), "by: Card declined" in declined) == (keys[:1], keys[1:], True)
+    for path in ("instances", "attention", "jobs"):
+        assert keys_in(text_of(user, f"{view}/{path}?process={process}&message=TIMEOUT")) == keys[1:]
+    repair(user, f"{view}/repairs/new/cancel?selected=true&process={process}&key={keys[0]}", ">Done<")
+    assert keys_in(text_of(user, f"{view}/instances?process={process}")) == keys[1:]
 
 
 def test_a_repair_lists_its_failures_with_their_reasons(user, view, view_engine, process):

@@ -42,6 +42,8 @@ CONSOLE_PAGES = (
     "messages?name={message_name}",
     "repairs",
     "repairs/new/cancel?process={process_id}",
+    "repairs/new/cancel?variable=order.customer%3D{variable}&key={instance_key}",
+    "attention?message={request_text}",
     "repairs/new/set_variables?instance={instance_key}&name=order&scope_key={instance_key}",
 )
 QUESTIONS = (
@@ -57,6 +59,7 @@ QUESTIONS = (
     "instances/{instance_key}/variables",
     "incidents?process={process_id}&instance={instance_key}",
     "jobs?type={job_type}&worker={worker_name}",
+    "instances?message={request_text}",
     "job-types",
     "timers?process={process_id}",
     "subscriptions?correlation_key={correlation_key}",
@@ -75,6 +78,7 @@ REFUSED = {
     "instances/{instance_key}/{request_text}": 404,
     "instances?{request_text}=1": 400,
     "instances?variable=%3D{request_text}": 400,
+    "instances?variable=order%3D{variable},{request_text}": 400,
     "instances?started_after={request_text}": 400,
 }
 

@@ -10,6 +10,24 @@
     if (isInUse(detail.target)) detail.shouldSwap = false;
   });
 
+  const addCondition = document.getElementById("add-condition");
+  if (addCondition) {
+    addCondition.hidden = false;
+    addCondition.addEventListener("click", () => {
+      const field = Object.assign(addCondition.previousElementSibling.cloneNode(), { value: "", ariaLabel: "Another variable" });
+      addCondition.before(field);
+      field.focus();
+    });
+  }
+
+  const selection = document.getElementById("selection");
+  const countSelected = () => {
+    const count = [...selection.elements].filter((element) => element.checked).length;
+    selection.querySelector("output").value = count;
+    selection.hidden = count === 0;
+  };
+  if (selection) for (const name of ["change", "pageshow"]) addEventListener(name, countSelected);
+
   const frame = document.querySelector(".picture");
   const mark = [".chosen", ".fault", ".pile"].map((selector) => frame?.querySelector(selector)).find(Boolean);
   if (mark) {

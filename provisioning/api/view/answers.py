@@ -14,6 +14,7 @@ _WAIT = f"key instance_key {_PLACE} since_at"
 _STALL = shape(
     "Stall",
     "id reason summary explanation advice subject count since_at process_id? process_name? element_id? element_name?",
+    is_mixed=serializers.BooleanField(required=False, help_text="It holds incidents with different errors."),
 )
 _STALLS = shape("Stalls", "total stuck_count", items=_STALL(many=True))
 _PROCESS = shape(
@@ -110,7 +111,14 @@ MESSAGES = answer(page(shape("Message", "key name correlation_key state publishe
 REPAIRS = answer(page(_REPAIR))
 REPAIR = answer(_REPAIR)
 OUTCOMES = answer(page(shape("Outcome", "instance_key state message?")))
-DRY_RUN = answer(shape("DryRun", "instance_count"))
+DRY_RUN = answer(
+    shape(
+        "DryRun",
+        "instance_count preview_id?",
+        conditions=shape("Condition", "name operator value", types=texts())(many=True),
+        samples=shape("Sample", base=_INSTANCE, variables=shape("SampleVariable", "name value")(many=True))(many=True),
+    )
+)
 REBUILD = answer(shape("Rebuild"))
 
 _WEBHOOK = shape(

@@ -23,6 +23,10 @@ def _key(help_text: str | None = None, *, required: bool = False) -> Any:
     return serializers.RegexField(KEY_PATTERN, required=required, help_text=help_text, error_messages=messages)
 
 
+def _keys(help_text: str) -> Any:
+    return serializers.ListField(child=_key(required=True), max_length=1000, required=False, help_text=help_text)
+
+
 class ListQuery(Query):
     """One page of a list."""
 
@@ -51,6 +55,9 @@ class InstanceFilter(StrictSerializer):
     definition = _key("The key of one version of a process.")
     element = _text("The id of an element at which the instance has a token.")
     stall = _text("The id of a stall that holds the instance.")
+    message = _text("A part of the message of an open incident, in any case.")
+    key = _keys("The instance is one of these.")
+    incident = _keys("The instance has one of these open incidents.")
     root = _key("An instance. It matches, and so does every instance that it calls.")
     started_after = InstantField("The earliest start.", required=False)
     started_before = InstantField("The instance started before this time.", required=False)
@@ -78,7 +85,13 @@ class PlaceQuery(ListQuery):
     instance = _key("An instance's key.")
 
 
-class JobQuery(PlaceQuery):
+class FailureQuery(PlaceQuery):
+    """Filters for things that have an error message."""
+
+    message = _text("A part of the incident's message or of the job's last failure, in any case.")
+
+
+class JobQuery(FailureQuery):
     """Filters for listing jobs."""
 
     type = _text("A job type.")
@@ -111,7 +124,7 @@ class OutcomeQuery(ListQuery):
 class RepairQuery(Query):
     """Parameters for starting a repair."""
 
-    dry_run = Flag("If true, only count the instances.")
+    dry_run = Flag("If true, only return the count, the parsed conditions and sample instances.")
 
 
 class RepairAction(StrictSerializer):
@@ -121,6 +134,7 @@ class RepairAction(StrictSerializer):
         REPAIR_TYPES, error_messages={"invalid_choice": f"Choose one of: {', '.join(REPAIR_TYPES)}."}
     )
     element = _text("For `retry`: only the incidents at this element.")
+    incidents = _keys("For `retry`: only the incidents with these keys.")
     retries = serializers.IntegerField(min_value=1, required=False, help_text="For `retry`: 1 by default.")
     variables = serializers.DictField(required=False, help_text="For `set_variables`, and to set before a `retry`.")
     scope_key = _key("For `set_variables`: an open element of the instance. By default the instance itself.")
@@ -138,6 +152,11 @@ class NewRepair(StrictSerializer):
     action = RepairAction()
     instances = serializers.ListField(child=_key(required=True), min_length=1, required=False)
     filter = InstanceFilter(required=False)
+    preview_id = serializers.CharField(
+        required=False,
+        allow_null=True,
+        help_text="From a dry run. The repair takes only instances that it has counted.",
+    )
     max_instances = serializers.IntegerField(
         min_value=1, required=False, help_text="If more instances match, nothing is repaired. Use a dry run's count."
     )

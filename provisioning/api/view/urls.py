@@ -46,7 +46,7 @@ urlpatterns = [
         requests.ListQuery,
         needs=Permission.VARIABLES_READ,
     ),
-    _ask("incidents", "list_incidents", "List open incidents", answers.INCIDENTS, requests.PlaceQuery),
+    _ask("incidents", "list_incidents", "List open incidents", answers.INCIDENTS, requests.FailureQuery),
     _ask("jobs", "list_jobs", "List open jobs", answers.JOBS, requests.JobQuery),
     _ask("job-types", "list_job_types", "List job types and their workers", answers.JOB_TYPES),
     _ask("timers", "list_timers", "List timers", answers.TIMERS, requests.PlaceQuery),

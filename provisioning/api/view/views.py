@@ -99,6 +99,9 @@ class RepairsView(_RepairList):  # type: ignore[misc]
         """Start a repair and return without waiting for it."""
         cluster = selectors.cluster(self.actor, cluster_id)
         body = read_body(NewRepair, request) | self.query
+        # The dry run of an earlier engine gives null, and that engine would refuse the member.
+        if body.get("preview_id") is None:
+            body.pop("preview_id", None)
         if "filter" in body:
             body["filter"] = {name: _to_json(value) for name, value in body["filter"].items()}
         repair = workflows.start_repair(actor=self.actor, cluster=cluster, body=body)

@@ -239,6 +239,7 @@ def test_no_repair_starts_while_it_cannot_be_audited(bearer, alice, view, view_e
         ("instances?variable=%3D", None, 400, "not a condition"),
         ("instances?started_after=2030-01-01T00:00", None, 400, "no time zone"),
         ("instances?process=" + "x" * 200_000, None, 400, "too large"),
+        ("repairs", {"action": CANCEL, "filter": {"variable": ["id != A-1, A-2"]}}, 400, "more than one"),
         ("repairs/x/stop", {}, 400, "is a number"),
         ("repairs/999999/stop", {}, 404, "no repair"),
         ("repairs", {"action": CANCEL}, 400, "either"),

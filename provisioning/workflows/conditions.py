@@ -1,0 +1,122 @@
+"""Reads conditions on variables as people type them: `orderId = 10482`, `customer.city = "Bonn"`, `total > 99`.
+
+The engine and the control plane share no code, so each has this file, and a test keeps the two equal. The control plane
+needs it because engines before 1.7.0 take whatever follows the operator as one text.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Final, NamedTuple
+
+_MAX_LENGTH: Final = 70_000
+_CONDITION: Final = re.compile(r"([^=!<>~]++)(?:(==?|!=|<=|>=|<|>|~)\s*+([^=!<>~].*))?", re.DOTALL)
+_PATH: Final = re.compile(r'([^.\[\]]+)((?:\.[^.\[\]"]+|\[[0-9]{1,9}\])*)')
+_QUOTED: Final = re.compile("[\"'“„‘](.*)[\"'”“’]", re.DOTALL)
+_NUMBER: Final = re.compile(r"-?(0|[1-9][0-9]{0,99})(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?")
+_WORDS: Final = {"true": "boolean", "false": "boolean", "null": "null"}
+_NOT_A_NAME: Final = re.compile(
+    r"""[,;()"“”„‘`&|*≠≤≥]|^'|^\$\.|:(\s|$)|\s[-+/]\s|^(not|and|or|where)\s"""
+    r"|\s(and|or|not|in|is|like|between|contains|matches|exists|equals|with|eq|ne|gt|lt)(\s|\[|$)",
+    re.IGNORECASE,
+)
+_SEVERAL: Final = re.compile(
+    r"[,;\n\r\t<>≠≤≥，、]|=[^=]|[!\s]=|&&|\|\||\s[&|/+~]|\s(and|or|nor|und|oder)(\s|\(|$)", re.IGNORECASE
+)
+_EXPRESSION: Final = re.compile(r"""^[(\[{'‘‚`«»]|["“”„]|['’]$|^[\w ]++\(.*(?<!\w)\)$|^\w++\(|^\$\{""")
+# With these, != would exclude nothing.
+_PATTERN_OR_WORD: Final = re.compile(r"\*|^%|\D%$|\w\.\.\w|^(true|false|null)$", re.IGNORECASE)
+_URL: Final = re.compile(r"[a-z]++://[^\s,;|<>!\"]++")
+_LIKE_A_NUMBER: Final = re.compile(r"(?:[-+−–.$€£¥\s]|EUR|USD|GBP|CHF)*+\d")
+# Dates, times and codes, whose order as text is the one that people mean.
+_SORTABLE: Final = re.compile(r"\d{4}-\d\d[-\d]*+([T ]\d[\d:.+Z-]*+)?|\d\d:\d\d[\d:.]*+|0\d++")
+
+
+class InvalidCondition(ValueError):
+    """A text is not one clear condition. The message quotes it."""
+
+
+class Condition(NamedTuple):
+    """One test of one variable.
+
+    Attributes:
+        members: the path within the variable, such as ".items[0]".
+        operator: "exists", or one of = != < <= > >= ~.
+        value: as it was typed, without quotes.
+        types: what the value is compared as: text, number, boolean, null or json.
+    """
+
+    variable: str
+    members: str
+    operator: str
+    value: str = ""
+    types: tuple[str, ...] = ()
+
+    def describe(self) -> dict[str, object]:
+        """Return the condition as JSON."""
+        name = self.variable + self.members
+        return {"name": name, "operator": self.operator, "value": self.value, "types": list(self.types)}
+
+
+def parse_condition(text: str) -> Condition:
+    """Return the condition that a text stands for. Raises `InvalidCondition`."""
+    found = _CONDITION.fullmatch(text.strip()) if len(text) <= _MAX_LENGTH else None
+    path = found and _PATH.fullmatch(found[1].strip())
+    if not found or not path or _NOT_A_NAME.search(path[0]):
+        raise InvalidCondition(
+            f"{text[:100]!r} is not a condition such as orderId = 10482, customer.city ~ bonn or total > 99. "
+            "The operators are =, !=, <, <=, >, >= and ~ (contains)."
+        )
+    if found[2] is None:
+        return Condition(path[1], path[2], "exists")
+    operator, value = found[2].replace("==", "="), found[3]
+    if (quoted := _QUOTED.fullmatch(value)) and not {value[0], value[-1]} & set(quoted[1]):
+        return Condition(path[1], path[2], operator, quoted[1], ("text",))
+    if operator == "=" and not path[2] and _is_list_or_object(value):
+        return Condition(path[1], "", operator, value, ("json", "text"))
+    types = _find_types(operator, value)
+    if types == ("text",) and (doubt := _find_doubt(operator, value)):
+        raise InvalidCondition(f"{text[:100]!r} {doubt} If the value is one text, put it in quotes.")
+    return Condition(path[1], path[2], operator, value, types)
+
+
+def _find_types(operator: str, value: str) -> tuple[str, ...]:
+    kind = "number" if _NUMBER.fullmatch(value) else _WORDS.get(value)
+    if kind and operator in ("=", "!="):
+        return kind, "text"
+    return ("number",) if kind == "number" and operator != "~" else ("text",)
+
+
+def _find_doubt(operator: str, value: str) -> str:
+    """Return why a value without quotes may not be meant as one text, or ""."""
+    if _URL.fullmatch(value):
+        return ""
+    is_digits = re.fullmatch(r"[-+\d.,' ]+", value) and ", " not in value
+    is_several = _SEVERAL.search(value) or _is_series(operator, value)
+    if is_several and not is_digits:
+        return "has more than one condition or value. Give each condition separately; all of them have to match."
+    is_order = operator[0] in "<>"
+    if is_several or (is_order and _LIKE_A_NUMBER.match(value) and not _SORTABLE.fullmatch(value)):
+        return "has no clear number or date. Write one number as 1234.5, without a unit, or a date as 2026-12-31."
+    if _EXPRESSION.search(value):
+        return "has a list, a function or unpaired quotes, but a condition takes one plain value."
+    if (is_order or operator == "!=") and _PATTERN_OR_WORD.search(value):
+        return "is not clear. There are no wildcards or ranges, and true, false and null go in lower case with = or !=."
+    return ""
+
+
+def _is_series(operator: str, value: str) -> bool:
+    """Return whether a value looks like several ids, as "A-1 A-2" does."""
+    if operator != "!=":
+        return False
+    shapes = [re.sub(r"[^\W\d]+", "a", re.sub(r"\d+", "0", word)) for word in re.split(r"[\s&]+", value)]
+    numbered = [shape for shape in shapes if "0" in shape]
+    return "|" in value or len(set(numbered)) < len(numbered)
+
+
+def _is_list_or_object(value: str) -> bool:
+    try:
+        return isinstance(json.loads(value), list | dict)
+    except (ValueError, RecursionError):
+        return False

@@ -1,0 +1,53 @@
+"""Checks a filter before a view gets it, and adds to a dry run what earlier engine releases leave out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from common.errors import InvalidRequest
+from provisioning.errors import NoView
+from provisioning.spec import FIRST_LIMITS_RELEASE, has_limits
+from provisioning.workflows.conditions import Condition, InvalidCondition, parse_condition
+
+_LATER_FILTERS = ("message", "key", "incident")
+_SAMPLES = 5
+_MAX_VALUE_LENGTH = 200
+
+
+def tells_errors_apart(release: str) -> bool:
+    """Return whether this engine release groups incidents by their error, and filters by messages and keys."""
+    return has_limits(release)
+
+
+def check_filter(release: str, wanted: Mapping[str, Any]) -> None:
+    """Raise `InvalidRequest` for an unclear condition, and `NoView` for a filter that this release lacks."""
+    read_conditions(wanted)
+    for name in _LATER_FILTERS:
+        if name in wanted and not tells_errors_apart(release):
+            raise NoView(
+                f"Engine release {release} has no filter “{name}”. Upgrade the cluster to {FIRST_LIMITS_RELEASE} "
+                "or later."
+            )
+
+
+def read_conditions(wanted: Mapping[str, Any]) -> list[Condition]:
+    """Return a filter's conditions on variables. Raises `InvalidRequest`."""
+    given = wanted.get("variable", [])
+    try:
+        return [parse_condition(text) for text in ([given] if isinstance(given, str) else given)]
+    except InvalidCondition as error:
+        raise InvalidRequest(str(error), field="variable") from None
+
+
+def list_samples(ask: Callable[..., dict[str, Any]], wanted: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the oldest running instances that match, each with the variables that the filter names."""
+    names = {condition.variable for condition in read_conditions(wanted)}
+    samples = ask("instances", {"state": "active", **wanted, "order": "asc", "limit": _SAMPLES})["items"]
+    for sample in samples:
+        # So many values of the largest size fit into one answer.
+        variables = ask(f"instances/{sample['key']}/variables", {"limit": 50})["items"] if names else []
+        sample["variables"] = [
+            {"name": it["name"], "value": it["value"][:_MAX_VALUE_LENGTH]} for it in variables if it["name"] in names
+        ]
+    return list(samples)

@@ -1,0 +1,22 @@
+"""The control plane checks filters itself, because earlier engines do not."""
+
+from pathlib import Path
+
+import pytest
+
+from common.errors import InvalidRequest
+from provisioning.errors import NoView
+from provisioning.workflows import conditions
+from provisioning.workflows.filters import check_filter
+
+
+def test_it_reads_conditions_as_the_engine_does():
+    engines = Path(__file__).parents[2] / "engine/flowplane_engine/view/api/conditions.py"
+    assert Path(conditions.__file__).read_bytes() == engines.read_bytes()
+
+
+def test_an_earlier_engine_gets_no_filter_that_it_would_misread_or_lacks():
+    with pytest.raises(InvalidRequest, match="more than one condition"):
+        check_filter("1.6.0", {"variable": ["id != A-1 and id != A-2"]})
+    with pytest.raises(NoView, match="Upgrade the cluster"):
+        check_filter("1.6.0", {"message": "declined"})
