@@ -66,5 +66,5 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             if stall["reason"] == "incident" and not stall.get("is_mixed"):
                 stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
         elif stall["reason"] == "unmatched_message":
-            stall["url"] = page.url("messages", name=stall["subject"], state="unmatched")
+            stall["url"] = page.url("messages", name=stall["subject"])
     return stalls

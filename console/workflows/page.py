@@ -22,6 +22,7 @@ from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
 from provisioning.selectors import ClusterDetail
 from provisioning.spec import has_limits
+from provisioning.workflows.calls import Restarting
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -123,7 +124,8 @@ def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> C
                     return HttpResponse(status=HTTPStatus.NO_CONTENT)
                 # An open page keeps what it shows, and says that it is no longer updated.
                 status = HTTPStatus.OK if page.is_refresh else error.http_status
-                return page.render("problem", {"problem": error.message, "status": error.http_status}, status)
+                context = {"problem": error.message, "status": error.http_status}
+                return page.render("problem", context | {"is_restarting": isinstance(error, Restarting)}, status)
 
         return signed_in
 

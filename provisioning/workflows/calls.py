@@ -19,6 +19,7 @@ from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
+from provisioning.spec import OperationKind
 from provisioning.selectors import ClusterDetail
 from tenants import audit, tokens
 from tenants.actor import Actor
@@ -41,6 +42,19 @@ _UNREACHABLE = (
     "Flowplane cannot reach this cluster’s view. Try again soon. If the cluster is healthy and this goes on, an "
     "operator has to check the connection from Flowplane to the cluster’s address."
 )
+_RESTARTS: Mapping[OperationKind | None, str] = {
+    OperationKind.CREATE: "Starting: this cluster is being created.",
+    OperationKind.RESUME: "Starting: this cluster is being resumed.",
+    OperationKind.UNDO_DELETION: "Starting: this cluster’s deletion is being undone.",
+    OperationKind.START_NEW_ENGINE: "Starting: this cluster is moving to the new engine.",
+    OperationKind.UPDATE: "Restarting: this cluster’s settings are being changed.",
+    OperationKind.REVOKE_ACCESS: "Restarting: this cluster’s tokens are being revoked.",
+    OperationKind.RESIZE: "Restarting: this cluster is being resized.",
+    OperationKind.UPGRADE: "Restarting: this cluster is being upgraded.",
+    OperationKind.DOWNGRADE: "Restarting: this cluster is being downgraded.",
+    OperationKind.RESTORE_BACKUP: "Restarting: this cluster’s data is being restored.",
+    OperationKind.SET_ARCHIVE: "Restarting: this cluster’s point-in-time recovery is being changed.",
+}
 _NOT_ACCEPTED = (
     "The engine does not accept Flowplane’s access token. That is expected during an upgrade, and while its tokens "
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
@@ -49,6 +63,10 @@ _UNCONFIRMED = (
     "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
     "exports, sources, monitors or limits before you send it again."
 )
+
+
+class Restarting(ViewUnreachable):
+    """The view does not answer, and an open operation starts or restarts its engine."""
 
 
 def change(
@@ -108,13 +126,27 @@ def send(
     except NoResponse as error:
         if is_change and error.was_sent:
             raise OutcomeUnknown(_UNCONFIRMED, internal=str(error)) from None
-        raise ViewUnreachable(_UNREACHABLE, internal=str(error)) from None
+        raise _explain_restart(cluster, str(error)) or ViewUnreachable(_explain_silence(cluster), internal=str(error)) from None
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer
     if response.status == HTTPStatus.FORBIDDEN:
         # The callers have checked the other two scopes.
         actor.require(Permission.VARIABLES_READ)
-    raise _error_of(response, is_change=is_change)
+    failure = _error_of(response, is_change=is_change)
+    restart = _explain_restart(cluster, f"the view's endpoint responded with {response.status}")
+    raise restart if restart and type(failure) is ViewUnreachable else failure
+
+
+def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:
+    if cause := _RESTARTS.get(cluster.situation.operation):
+        return Restarting(f"{cause} Its workflows show again when its engine is ready.", internal=internal)
+    return None
+
+
+def _explain_silence(cluster: ClusterDetail) -> str:
+    if cluster.is_available:
+        return _UNREACHABLE
+    return "Flowplane cannot reach this cluster’s view, and the cluster is not healthy. Its overview says why."
 
 
 def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:

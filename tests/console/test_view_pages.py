@@ -221,6 +221,14 @@ def test_pages_explain_an_engine_that_is_down_or_suspended(user, alice, view, or
     assert "suspended" in text_of(user, f"{view}/overview")
 
 
+def test_pages_name_the_operation_that_restarts_the_engine(user, alice, view, orders):
+    Cluster.objects.filter(pk=orders.row.pk).update(endpoint_grpc=f"localhost:{free_port()}")
+    services.revoke_access(actor=alice.actor, cluster_id=orders.row.pk)
+    for path in ("overview", "instances"):
+        text = user.get(f"{view}/{path}").text
+        assert ("Restarting: this cluster’s tokens" in text, "operator has to" in text) == (True, False)
+
+
 def test_the_finder_has_an_instance_of_the_open_cluster_only_if_it_exists(user, view, orders, view_engine, process):
     key = int(view_engine.start(process))
     assert f'action="{view}/find"' in text_of(user, page("cluster", orders.row.pk))

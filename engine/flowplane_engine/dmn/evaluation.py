@@ -104,8 +104,21 @@ def _combine(table: Table, found: EvaluatedDecision, context: Context) -> Any:
     if len(results) > 1 and (table.hit_policy is HitPolicy.UNIQUE or not _calculate(_ARE_EQUAL, results, context)):
         numbers = ", ".join(str(rule.number) for rule, _ in found.matches[:10])
         allowed = "only one may" if table.hit_policy is HitPolicy.UNIQUE else "their results must be equal"
-        raise EvaluationError(f"the rules {numbers} match, but with the hit policy {table.hit_policy} {allowed}")
+        rules = " ".join(_describe_rule(table, rule) for rule, _ in found.matches[:3])
+        raise EvaluationError(
+            f"the rules {numbers} match, but with the hit policy {table.hit_policy} {allowed}. {rules}"
+        )
     return results[0]
+
+
+def _describe_rule(table: Table, rule: Rule) -> str:
+    tests = (
+        f"{column.label or column.expression.text.removeprefix('=')} is {cell.text}"
+        for column, cell in zip(table.inputs, rule.conditions, strict=False)
+        if cell.text not in ("", "-")
+    )
+    condition = " and ".join(tests)[:200]
+    return f"Rule {rule.number} matches {f'if {condition}' if condition else 'always'}."
 
 
 def _as_result(table: Table, values: list[Any]) -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.stalls.near_misses import diagnose_messages
 from flowplane_engine.view.stalls.pace import MIN_WAIT_MS, find_limit
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 from flowplane_engine.view.times import DAY, HOUR, MINUTE, describe_duration
@@ -48,11 +49,9 @@ def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[
         waited = patience if not unmatched or unmatched[0][0] != newest else unmatched[0][1] - newest
         if now - newest - waited > max(find_limit(pauses), HOUR) and any(row[0] > newest for row in received):
             continue
+        summary, facts, advice = diagnose_messages(database, name, [row[2] for row in lost])
         explanation = (
             f"{count_of(len(lost), 'message')} of this name reached no instance in {describe_duration(now - oldest)}. "
-            f"The last had the correlation key “{lost[0][2][:100]}”."
+            f"The last had the correlation key “{lost[0][2][:100]}”. {facts}"
         )
-        advice = "Compare name and correlation key with what instances wait for, and check the time to live."
-        yield Stall(
-            Reason.UNMATCHED_MESSAGE, f"Nobody waits for “{name}”", explanation, advice, len(lost), oldest, name
-        )
+        yield Stall(Reason.UNMATCHED_MESSAGE, summary, explanation.strip(), advice, len(lost), oldest, name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.stalls.error_messages import strip_frames
 from flowplane_engine.view.stalls.pace import MIN_WAIT_MS
 from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
 from flowplane_engine.view.times import MINUTE, describe_duration
@@ -40,7 +41,22 @@ def find_long_waits(database: sqlite3.Connection, now: int, paces: Paces, explai
         count, since = tokens.summarize(database)
         if count:
             summary, explanation = _explain(pace, count, now - since, now - pace.last_ended_at if stands_still else 0)
-            yield Stall(Reason.LONG_WAIT, summary, explanation, _ADVICE[role], count, since, "", place, tokens)
+            advice = _advise(database, tokens) or _ADVICE[role]
+            yield Stall(Reason.LONG_WAIT, summary, explanation, advice, count, since, "", place, tokens)
+
+
+def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
+    """Return the advice that follows from what the oldest token waits for, or ""."""
+    oldest = tokens.select("key, step, failure, min(waiting_since)")
+    key, step, failure, _ = database.execute(oldest, tokens.values).fetchone()
+    match database.execute("SELECT kind, name FROM waits WHERE owner = ? AND +step = ?", (key, step)).fetchone():
+        case ("job", _) if failure:
+            return f"Fix what makes the worker fail. The oldest job last failed with: {strip_frames(failure)[:200]}"
+        case ("signal", name):
+            return f"Check that the signal “{name}” is still broadcast. It reaches only instances that already wait."
+        case ("condition", _):
+            return "Check what should set the variables that the event's condition reads."
+    return ""
 
 
 def _stands_still(database: sqlite3.Connection, now: int, place: Place, pace: Pace) -> bool:

@@ -6,6 +6,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.stalls.calendar import Calendar
+from flowplane_engine.view.stalls.near_misses import find_similar_name
 from flowplane_engine.view.stalls.pace import MIN_WAIT_MS, find_limit, has_paused
 from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
 from flowplane_engine.view.store.tallies import PRESENCE_MS
@@ -24,6 +25,9 @@ _READY: Final = """
 SELECT w.name, s.process_id, s.element_id, min(w.since) FROM (
     SELECT name, step, min(since) AS since FROM waits WHERE kind = 'job' AND +state = 'ready' GROUP BY name, state, step
 ) w CROSS JOIN steps s ON s.id = w.step WHERE s.role = 'job' GROUP BY 1, 2, 3"""
+_IDLE_TYPES: Final = """
+SELECT DISTINCT job_type FROM workers WHERE seen_at >= ?
+    AND NOT EXISTS (SELECT 1 FROM waits WHERE kind = 'job' AND name = job_type) LIMIT 500"""
 _IS_READY: Final = "kind = 'job' AND name = ? AND state = 'ready' AND step IN {steps}"
 _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state = 'activated' AND due > ? LIMIT 1"
 
@@ -46,6 +50,10 @@ def find_missing_workers(database: sqlite3.Connection, now: int, paces: Paces) -
             last = f"for {describe_duration(now - periods[-1][1])}" if periods else "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
+            idle = [] if periods else database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
+            if similar := find_similar_name(job_type, (it for (it,) in idle)):
+                explanation += f" A connected worker asks for the similar type “{similar[:100]}”."
+                advice = "If that worker is meant, use the same job type in it and in the model. Otherwise start one."
             summary = f"No worker for “{job_type}”"
             yield Stall(Reason.NO_WORKER, summary, explanation, advice, count, since, job_type, place, tokens)
 
