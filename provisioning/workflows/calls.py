@@ -18,8 +18,8 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
-from provisioning.spec import OperationKind
 from provisioning.selectors import ClusterDetail
 from tenants import audit, tokens
 from tenants.actor import Actor
@@ -47,7 +47,6 @@ _RESTARTS: Mapping[OperationKind | None, str] = {
     OperationKind.RESUME: "Starting: this cluster is being resumed.",
     OperationKind.UNDO_DELETION: "Starting: this cluster’s deletion is being undone.",
     OperationKind.START_NEW_ENGINE: "Starting: this cluster is moving to the new engine.",
-    OperationKind.UPDATE: "Restarting: this cluster’s settings are being changed.",
     OperationKind.REVOKE_ACCESS: "Restarting: this cluster’s tokens are being revoked.",
     OperationKind.RESIZE: "Restarting: this cluster is being resized.",
     OperationKind.UPGRADE: "Restarting: this cluster is being upgraded.",
@@ -126,7 +125,9 @@ def send(
     except NoResponse as error:
         if is_change and error.was_sent:
             raise OutcomeUnknown(_UNCONFIRMED, internal=str(error)) from None
-        raise _explain_restart(cluster, str(error)) or ViewUnreachable(_explain_silence(cluster), internal=str(error)) from None
+        raise _explain_restart(cluster, str(error)) or ViewUnreachable(
+            _explain_silence(cluster), internal=str(error)
+        ) from None
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer
     if response.status == HTTPStatus.FORBIDDEN:
