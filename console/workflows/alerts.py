@@ -24,7 +24,8 @@ _REASONS = {
     "waiting_case": "Stuck cases of monitors",
     "lagging_view": "A view that lags",
     "lagging_export": "An export that lags",
-    "lagging_source": "A Kafka source that lags",
+    "lagging_source": "A Kafka source that lags, or loses or skips records",
+    "unreadable_data": "Stored data that cannot be read",
 }
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
 _LATEST_ALERTS = 10

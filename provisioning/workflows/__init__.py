@@ -31,6 +31,7 @@ STALL_REASONS = (
     "lagging_export",
     "lagging_source",
     "waiting_case",
+    "unreadable_data",
 )
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")

@@ -52,6 +52,7 @@ _FILES_WITH_WORK: Final = (
     protocol.EVENTS_FILE,
     protocol.MONITORS_FILE,
     protocol.SOURCES_FILE,
+    protocol.DAMAGED_FILES,
 )
 # A timeout is an OSError.
 _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)

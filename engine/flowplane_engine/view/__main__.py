@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import shutil
 import socket
 import sys
 from contextlib import suppress
@@ -15,9 +14,10 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.view.events.file import EventsDamaged, set_aside
+from flowplane_engine.view.damaged_files import set_aside, set_view_aside
+from flowplane_engine.view.events.file import EventsDamaged
 from flowplane_engine.view.process import ViewProcess
-from flowplane_engine.view.protocol import FOLDER, ViewSettings
+from flowplane_engine.view.protocol import EVENTS_FILE, FOLDER, ViewSettings
 from flowplane_engine.view.store.database import is_damage, open_database
 
 logger = logging.getLogger("flowplane_engine.view")
@@ -42,9 +42,10 @@ def main() -> None:
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))
         if isinstance(error, EventsDamaged):
-            logger.error("events_set_aside reason=file_damaged folder=%s", set_aside(Path(settings.data)).name)
+            kept = set_aside(Path(settings.data, EVENTS_FILE).parent)
+            logger.error("events_set_aside reason=file_damaged folder=%s", kept.name)
         elif is_damage(error):
-            shutil.rmtree(folder, ignore_errors=True)
+            logger.error("view_set_aside reason=file_damaged folder=%s", set_view_aside(folder.parent).name)
         sys.exit(1)
 
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from flowplane_engine.view.damaged_files import release_damaged_view
 from flowplane_engine.view.events.retention import delete_events, share_disk
 from flowplane_engine.view.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.store import retention
@@ -22,6 +24,7 @@ def keep_within_disk(view: View) -> Iterator[None]:
     large, before = LargeTrees(database, max_bytes), measure_bytes(database)[0]
     # History goes long before the tables would have to.
     room = progress.spare_bytes - 4 * MIN_SPARE_BYTES
+    release_damaged_view(Path(view.settings.data), needs_room=room < 0)
     if room < 0 or before + view.events.used_bytes > max_bytes:
         yield from large.shorten()
     used = measure_bytes(database)[0]

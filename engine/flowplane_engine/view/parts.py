@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.damaged_files import find_damaged_files
 from flowplane_engine.view.events.commits import GroupCommits
 from flowplane_engine.view.events.store import EventStore
 from flowplane_engine.view.exports.exports import Exports
@@ -53,4 +55,13 @@ class View:
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
-        return [*find_own_lag(self.follower), *in_workflows, *self.exports.find_lags(), *self.sources.find_lags()]
+        lags = [*self.exports.find_lags(), *self.sources.find_lags()]
+        return [*find_own_lag(self.follower), *in_workflows, *lags, *self._find_unreadable_data()]
+
+    def _find_unreadable_data(self) -> list[Stall]:
+        files = self.alerts.file, self.sources.file, self.monitors.file
+        return [
+            *find_damaged_files(Path(self.settings.data)),
+            *(stall for part in (*files, self.events, self.comparisons) for stall in part.find_stalls()),
+            *(stall for file in self.exports.files.values() for stall in file.find_stalls()),
+        ]

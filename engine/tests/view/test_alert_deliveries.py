@@ -8,7 +8,6 @@ import pytest
 from flowplane_engine.view.alerts import deliveries
 from flowplane_engine.view.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
 from flowplane_engine.view.alerts.webhooks import Webhook
-from flowplane_engine.view.secret_files import read_entries
 from flowplane_engine.view.store.database import open_database
 from tests.view.receiver import NETWORK, Receiver
 
@@ -114,9 +113,3 @@ def test_the_queue_and_the_log_are_bounded(database):
         ("failed", MAX_LOGGED, newest - MAX_PENDING),
         ("pending", MAX_PENDING, newest),
     ]
-
-
-def test_a_damaged_file_of_webhooks_is_reported_without_its_content(tmp_path, caplog):
-    (tmp_path / "webhooks.json").write_text('[{"secret": "whsec_')
-    assert read_entries(tmp_path / "webhooks.json", Webhook) == []
-    assert caplog.messages == ["webhooks_lost reason=file_damaged"]

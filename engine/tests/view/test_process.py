@@ -69,6 +69,8 @@ def test_a_damaged_file_and_a_request_rebuild_it_from_snapshot_and_log(node, cli
         file.write_bytes(b"damage" * 1000)
     node.start()
     assert client.keys(order="asc") == keys
+    assert [it.read_bytes()[:6] for it in node.folder.glob("view.damaged-*/view.db")] == [b"damage"]
+    assert [it["summary"] for it in client.ask("stalls")["items"]] == ["The file view.db was damaged"]
 
     wait_until(lambda: not node.status()["unviewed_records"])
     keys += truncate_log(node, client)

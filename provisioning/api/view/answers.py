@@ -153,6 +153,7 @@ _SOURCE = shape(
     topics=texts(),
     message=_MESSAGE_RULE(allow_null=True),
     skips=_SKIP(many=True),
+    warnings=serializers.ListField(child=serializers.CharField(), required=False),
 )
 SOURCES = answer(shape("Sources", "total", items=_SOURCE(many=True)))
 SOURCE = answer(_SOURCE)

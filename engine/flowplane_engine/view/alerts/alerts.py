@@ -11,7 +11,7 @@ from flowplane_engine.view.alerts.deliveries import Deliveries
 from flowplane_engine.view.alerts.judge import Judge
 from flowplane_engine.view.alerts.webhooks import Webhook
 from flowplane_engine.view.protocol import WEBHOOKS_FILE
-from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.secret_files import EntryFile
 from flowplane_engine.view.store.database import transaction
 from flowplane_engine.view.times import to_ms
 
@@ -41,11 +41,11 @@ class Alerts:
         list_unjudged: Callable[[], list[str]],
     ) -> None:
         """`list_unjudged` returns the monitors that cannot tell now which cases are stuck."""
-        self._file = Path(settings.data) / WEBHOOKS_FILE
+        self.file = EntryFile(Path(settings.data) / WEBHOOKS_FILE, Webhook)
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
         self.judge = Judge(database, settings.alert_delay_seconds, list_unjudged)
         self.deliveries = Deliveries(database, settings.networks)
-        self.webhooks = {webhook.id: webhook for webhook in read_entries(self._file, Webhook)}
+        self.webhooks = {webhook.id: webhook for webhook in self.file.entries}
         self._database = database
         self._follower = follower
         self._find_stalls = find_stalls
@@ -63,14 +63,18 @@ class Alerts:
         self._store({key: webhook for key, webhook in self.webhooks.items() if key != webhook_id})
         if sender := self._senders.pop(webhook_id, None):
             sender.cancel()
-        self.deliveries.delete_old(self.webhooks)
+        self.deliveries.delete_old(self._list_owners() - {webhook_id})
 
     async def run(self) -> None:
         """Run until this is cancelled."""
         await asyncio.gather(self._watch(), self._deliver(), self._delete_old())
 
+    def _list_owners(self) -> set[str]:
+        """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""
+        return {*self.webhooks, *(() if self.file.is_complete else self.deliveries.list_webhooks())}
+
     def _store(self, webhooks: dict[str, Webhook]) -> None:
-        write_entries(self._file, list(webhooks.values()))
+        self.file.write(list(webhooks.values()))
         self.webhooks = webhooks
         self._have_changed.set()
 
@@ -107,6 +111,6 @@ class Alerts:
 
     async def _delete_old(self) -> None:
         while True:
-            self.deliveries.delete_old(self.webhooks)
+            self.deliveries.delete_old(self._list_owners())
             self.judge.delete_old(self._follower.progress.now)
             await asyncio.sleep(_DELETION_SECONDS)

@@ -86,6 +86,10 @@ class Deliveries:
         self._wake(webhook_id)
         return delivery if state == "pending" else self._queue(webhook_id, *message)
 
+    def list_webhooks(self) -> list[str]:
+        """Return the ids of the webhooks that have deliveries."""
+        return [webhook_id for (webhook_id,) in self._database.execute("SELECT DISTINCT webhook FROM deliveries")]
+
     def delete_old(self, webhook_ids: Collection[str]) -> None:
         """Delete old deliveries, and those of all other webhooks."""
         self._has_work = {key: event for key, event in self._has_work.items() if key in webhook_ids}

@@ -8,15 +8,13 @@ import msgspec
 
 from flowplane_engine.view.api.overview import describe_stall
 from flowplane_engine.view.stalls.finder import MAX_STALLS
-from flowplane_engine.view.stalls.stall import Reason
+from flowplane_engine.view.stalls.stall import Reason, Stall
 from flowplane_engine.view.store.database import count_rebuilds
 from flowplane_engine.view.times import DAY, to_datetime
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Sequence
-
-    from flowplane_engine.view.stalls.stall import Stall
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
 _MAX_CLOSED: Final = 1000
@@ -77,7 +75,7 @@ class Judge:
             "state": "open" if closed_at is None else "closed",
             "opened_at": to_datetime(opened_at),
             "closed_at": None if closed_at is None else to_datetime(closed_at),
-            "stall": msgspec.json.decode(stall),
+            "stall": _read_stall(stall, opened_at),
         }
 
     def judge(self, stalls: Sequence[Stall], now: int, seconds: float, *, is_complete: bool) -> list[int]:
@@ -132,7 +130,7 @@ class Judge:
         database = self._database
         query = "SELECT stall, seen_at, build, token FROM alerts WHERE id = ?"
         content, seen_at, build, token = database.execute(query, (alert,)).fetchone()
-        stall = msgspec.json.decode(content)
+        stall = _read_stall(content, now)
         if stall["reason"] == Reason.WAITING_CASE:
             return stall["subject"] in self._list_unjudged()
         if build == count_rebuilds(database):
@@ -141,3 +139,11 @@ class Judge:
             query = "SELECT 1 FROM messages WHERE name = ? AND state = 'received' AND published_at > ?"
             return now - seen_at < _MESSAGES_MS and not database.execute(query, (stall["subject"], seen_at)).fetchone()
         return bool(database.execute("SELECT 1 FROM elements WHERE key = ? AND ended_at IS NULL", (token,)).fetchone())
+
+
+def _read_stall(content: bytes | None, since: int) -> dict[str, Any]:
+    try:
+        return msgspec.json.decode(content or b"", type=dict[str, Any])
+    except (msgspec.MsgspecError, UnicodeError):
+        texts = "This alert cannot be read", "Its stored description is damaged.", "Look at the current stalls."
+        return describe_stall(Stall(Reason.UNREADABLE_DATA, *texts, 0, since))

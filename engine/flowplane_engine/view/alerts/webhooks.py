@@ -7,12 +7,14 @@ from typing import Final
 
 import msgspec
 
+from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.signatures import make_secret
 from flowplane_engine.view.stalls.stall import Reason
 
 MAX_WEBHOOKS: Final = 10
-# Earlier releases would take these in `reasons` for damage, and lose all webhooks after a downgrade.
-LATER_REASONS: Final = (Reason.WAITING_CASE, Reason.LAGGING_EXPORT, Reason.LAGGING_SOURCE)
+_FIRST_REASONS: Final = ("lagging_view", "incident", "overdue_timer", "no_worker", "unmatched_message", "long_wait")
+# Releases up to 1.6.0 may take any other in `reasons` for damage, and lose all webhooks after a downgrade.
+LATER_REASONS: Final = tuple(reason for reason in Reason if reason not in _FIRST_REASONS)
 
 
 class Webhook(msgspec.Struct, frozen=True, kw_only=True):
@@ -26,6 +28,10 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
     later_reasons: tuple[str, ...] = ()
     processes: tuple[str, ...] = ()
     created_at: int
+
+    def __post_init__(self) -> None:
+        # A stored webhook with a damaged URL counts as unreadable, instead of failing every list and delivery.
+        parse_url(self.url)
 
     def __repr__(self) -> str:
         return f"Webhook({self.id})"

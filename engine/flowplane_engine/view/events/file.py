@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-import time
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.files import rename_durably, sync
+from flowplane_engine.files import sync
 from flowplane_engine.view.protocol import EVENTS_FILE
 from flowplane_engine.view.store.database import is_damage
 
@@ -65,14 +64,6 @@ def open_events(data: Path) -> sqlite3.Connection:
     sync(file.parent)
     sync(data)
     return database
-
-
-def set_aside(data: Path) -> Path:
-    """Rename the folder of a damaged file, so that a new one can begin. Return the new name."""
-    folder = (data / EVENTS_FILE).parent
-    damaged = folder.with_name(f"{folder.name}.damaged-{time.time_ns() // 1_000_000}")
-    rename_durably(folder, damaged)
-    return damaged
 
 
 def _naming_damage(method: Callable[..., Any]) -> Any:

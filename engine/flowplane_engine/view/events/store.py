@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.view.events.file import LaterFormat, open_events
 from flowplane_engine.view.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.protocol import EVENTS_FILE
+from flowplane_engine.view.stalls.stall import Reason, Stall
 from flowplane_engine.view.store.database import measure_bytes
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ class EventStore:
     def __init__(self, follower: Follower, settings: ViewSettings) -> None:
         self.before_deletion: list[Callable[[int], None]] = []
         self._follower = follower
+        self._opened_at = follower.progress.now
         self._data = Path(settings.data)
         self._database: sqlite3.Connection | None = None
         self._is_of_later_release = False
@@ -83,6 +85,14 @@ class EventStore:
         if self._database is None:
             return 0
         return self._database.execute("SELECT max(number) FROM events").fetchone()[0] or 0
+
+    def find_stalls(self) -> list[Stall]:
+        """Return a stall if this release cannot read the file."""
+        if not self._is_of_later_release:
+            return []
+        summary, advice = "The file events.db is from a later release", "Upgrade the cluster again."
+        explanation = "It is kept, but the cluster takes no outside events, and its monitors and Kafka sources rest."
+        return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
 
     def add(self, events: Iterable[Event], received_at: int = 0) -> int:
         """Store events in the caller's transaction, and return how many of them are new by source and id.

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.exports.export import Surroundings
 from flowplane_engine.view.exports.kinds import KINDS, name_file
-from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.secret_files import EntryFile
 
 if TYPE_CHECKING:
     import sqlite3
@@ -33,11 +33,11 @@ class Exports:
     def __init__(self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings) -> None:
         self.exporters: dict[str, Exporter] = {}
         self._view = Surroundings(database, follower, settings)
-        self._folder = Path(settings.data)
+        self.files = {name: EntryFile(Path(settings.data) / name_file(name), kind) for name, kind in KINDS.items()}
         self._journals: dict[type[Journal], Journal] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._has_any = asyncio.Event()
-        stored = [it for name, kind in KINDS.items() for it in read_entries(self._folder / name_file(name), kind)]
+        stored = [it for file in self.files.values() for it in file.entries]
         if stored:
             self._open(sorted(stored, key=lambda export: export.created_at))
 
@@ -72,7 +72,7 @@ class Exports:
             self._stop()
 
     def _store(self, changed_kind: str, exports: list[Export]) -> None:
-        write_entries(self._folder / name_file(changed_kind), [it for it in exports if it.kind == changed_kind])
+        self.files[changed_kind].write([it for it in exports if it.kind == changed_kind])
         self._open(exports)
 
     def _stop(self) -> None:

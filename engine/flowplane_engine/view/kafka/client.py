@@ -6,10 +6,9 @@ import time
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from aiokafka.protocol.metadata import MetadataRequest
-
 from flowplane_engine.view.kafka.connections import Connections
 from flowplane_engine.view.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, KafkaFailed, check_code
+from flowplane_engine.view.kafka.metadata import TopicsRequest, read_topics
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -35,11 +34,13 @@ class KafkaClient:
 
     Attributes:
         leaders: of all partitions, as of the last `refresh`. None while a partition has no leader.
+        topic_ids: of the topics that exist, if the broker has ids.
     """
 
     def __init__(self, settings: KafkaSettings, networks: Sequence[str], topics: Sequence[str]) -> None:
         """`networks` are allowed although they are not public."""
         self.leaders: dict[Partition, Broker | None] = {}
+        self.topic_ids: dict[str, str] = {}
         self._topics = list(topics)
         self._servers = [(server.host, server.port) for server in settings.servers]
         self._connections = Connections(settings, networks)
@@ -51,24 +52,30 @@ class KafkaClient:
         self._connections.close()
         self._fresh_until = 0.0
 
-    async def refresh(self, *, may_create: bool = False) -> None:
+    async def refresh(self, *, may_create: bool = False, is_forced: bool = False) -> None:
         """Ask for the partitions, unless that was done a moment ago. Raises `KafkaFailed`.
 
         With `may_create`, a broker that creates missing topics does so.
         """
-        if time.monotonic() < self._fresh_until:
+        if time.monotonic() < self._fresh_until and not is_forced:
             return
-        response = await self._ask_any(MetadataRequest(self._topics, may_create))
+        response = await self._ask_any(TopicsRequest(self._topics, may_create=may_create))
+        topics = list(read_topics(response))
         by_id = {node: (host, port) for node, host, port, *_ in response.brokers}
         leaders = {
             Partition(topic, number): by_id.get(leader)
-            for _, topic, *_, partitions in response.topics
+            for _, topic, _, partitions in topics
             for _, number, leader, *_ in partitions
         }
         if len(leaders) > _MAX_PARTITIONS:
             raise KafkaFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
-        self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in response.topics}
+        self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in topics}
+        self.topic_ids = {topic: topic_id for code, topic, topic_id, _ in topics if topic_id and not code}
         self._fresh_until = time.monotonic() + _METADATA_SECONDS
+
+    def is_missing(self, topic: str) -> bool:
+        """Return whether Kafka has said that it has no such topic."""
+        return self._codes.get(topic) == UNKNOWN_TOPIC
 
     def check_topics(self, *, may_be_missing: bool = False) -> None:
         """Raise `KafkaFailed` if a topic is missing or forbidden, or a partition has no leader."""

@@ -11,7 +11,7 @@ from flowplane_engine.view.events.file import LaterFormat
 from flowplane_engine.view.exports.events.origin import name_own_sources
 from flowplane_engine.view.monitors.definition import Monitor
 from flowplane_engine.view.protocol import MONITORS_FILE
-from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.secret_files import EntryFile
 
 if TYPE_CHECKING:
     import sqlite3
@@ -55,10 +55,10 @@ class Monitors:
         settings: ViewSettings,
     ) -> None:
         self._around = Surroundings(database, follower, events, stalls, name_own_sources(settings))
-        self._file = Path(settings.data) / MONITORS_FILE
+        self.file = EntryFile(Path(settings.data) / MONITORS_FILE, Monitor)
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
-        self.definitions = {monitor.id: monitor for monitor in read_entries(self._file, Monitor)}
+        self.definitions = {monitor.id: monitor for monitor in self.file.entries}
         # The cases of the last monitor may not have been deleted yet.
         if self.definitions or (events.exists and _has_positions(events.database)):
             with suppress(LaterFormat):
@@ -70,7 +70,7 @@ class Monitors:
             from flowplane_engine.view.monitors.trackers import Trackers  # noqa: PLC0415
 
             self._trackers = Trackers(self._around)
-            self._trackers.follow(list(self.definitions.values()))
+            self._trackers.follow(list(self.definitions.values()), is_complete=self.file.is_complete)
             self._is_open.set()
         return self._trackers
 
@@ -111,9 +111,9 @@ class Monitors:
 
     def _store(self, definitions: dict[str, Monitor]) -> None:
         trackers, monitors = self.open(), list(definitions.values())
-        write_entries(self._file, monitors)
+        self.file.write(monitors)
         self.definitions = definitions
-        trackers.follow(monitors)
+        trackers.follow(monitors, is_complete=self.file.is_complete)
 
 
 def _has_positions(database: sqlite3.Connection) -> bool:

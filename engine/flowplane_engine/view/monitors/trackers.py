@@ -49,9 +49,17 @@ class Trackers:
         self._changes.check_build()
         return self._trackers
 
-    def follow(self, monitors: Sequence[Monitor]) -> None:
-        """Replace the monitors. One that selects the same steps as before keeps its cases."""
-        numbers = self._assign_numbers([monitor.selection for monitor in monitors])
+    def follow(self, monitors: Sequence[Monitor], *, is_complete: bool) -> None:
+        """Replace the monitors. One that selects the same steps as before keeps its cases.
+
+        Unless the list `is_complete`, so does one that was never followed here: its definition may be unreadable.
+        """
+        selections = [monitor.selection for monitor in monitors]
+        if not is_complete:
+            followed = {None, *(tracker.monitor.selection for tracker in self._trackers.values())}
+            stored = self._database.execute("SELECT selection FROM monitor_positions")
+            selections += [selection for (selection,) in stored if selection not in followed]
+        numbers = self._assign_numbers(selections)[: len(monitors)]
         known = {tracker.number: tracker for tracker in self._trackers.values()}
         self._trackers = {}
         for tracker in known.values():

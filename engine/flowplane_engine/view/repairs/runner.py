@@ -102,7 +102,9 @@ class RepairRunner:
                 continue
             # A plan needs the present, and a view that is rebuilt knows no instance yet.
             if self._follower.state == "current":
-                actions = {repair: self._read_action(repair) for repair in {item[0] for item in (*sent, *pending)}}
+                repairs = {item[0] for item in (*sent, *pending)}
+                if len(actions := self._read_actions(repairs)) < len(repairs):
+                    continue
                 with transaction(self._database):
                     for repair, *item in sent:
                         self._check(actions[repair], repair, *item)
@@ -119,10 +121,20 @@ class RepairRunner:
                 ("The view was rebuilt, so the outcome is not known.", repair),
             )
 
-    def _read_action(self, repair: int) -> AnyAction:
-        (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
-        action: AnyAction = msgspec.json.decode(content, type=AnyAction)
-        return action
+    def _read_actions(self, repairs: set[int]) -> dict[int, AnyAction]:
+        """A repair whose action cannot be read fails, so that the view and the other repairs go on."""
+        actions: dict[int, AnyAction] = {}
+        for repair in repairs:
+            (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
+            try:
+                actions[repair] = msgspec.json.decode(content, type=AnyAction)
+            except (msgspec.MsgspecError, UnicodeError):
+                self._database.execute(
+                    "UPDATE repair_items SET state = 'failed', message = ? "
+                    "WHERE state IN ('pending', 'sent') AND repair = ?",
+                    ("This release cannot read the repair. Check the instance, and start the repair again.", repair),
+                )
+        return actions
 
     def _plan(self, action: AnyAction, repair: int, instance: int) -> list[Command]:
         database = self._database

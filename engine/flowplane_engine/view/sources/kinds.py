@@ -32,7 +32,7 @@ class EventReader(Reader):
                 try:
                     events += to_events(record, self._now)
                 except Unusable as reason:
-                    tally.skip(record.partition, record.offset, str(reason))
+                    self._skip(record.partition, record.offset, str(reason))
             added = self._view.events.add(events, self._now)
             tally.taken_count += added
             tally.repeated_count += len(events) - added
@@ -67,7 +67,7 @@ class MessageReader(Reader):
             tally.taken_count += outcomes.count(True)
             tally.repeated_count += outcomes.count(False)
             for record, reason in skips:
-                tally.skip(record.partition, record.offset, reason)
+                self._skip(record.partition, record.offset, reason)
 
     async def _publish(self, command: Command) -> bool:
         """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""

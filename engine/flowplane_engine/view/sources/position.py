@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.view.kafka.client import Partition
+from flowplane_engine.view.sources.losses import Loss, Skipping
 from flowplane_engine.view.store.database import transaction
 
 if TYPE_CHECKING:
@@ -39,6 +40,8 @@ class Tally(msgspec.Struct):
         has_begun: it has seen its first partitions. Later ones are read from their beginning.
         skips: the latest ones, the newest first.
         behind_since: when it last had everything, or None if it still has.
+        topic_ids: of the topics that the offsets belong to. An earlier release drops them, as it must: it moves the
+            offsets without looking at ids.
     """
 
     has_begun: bool = False
@@ -51,6 +54,14 @@ class Tally(msgspec.Struct):
     is_failing: bool = False
     error: str | None = None
     error_at: int | None = None
+    topic_ids: dict[str, str] = {}
+    loss: Loss | None = None
+    skipping: Skipping | None = None
+
+    @property
+    def used_count(self) -> int:
+        """How many events or messages the source could use."""
+        return self.taken_count + self.repeated_count
 
     def skip(self, partition: Partition, offset: int, reason: str, count: int = 1) -> None:
         """Count the records from an offset on that cannot be used."""
@@ -61,14 +72,19 @@ class Tally(msgspec.Struct):
 class Position:
     """A source's next offset in each partition, and its tally."""
 
-    def __init__(self, database: sqlite3.Connection, source_id: str) -> None:
+    def __init__(self, database: sqlite3.Connection, source_id: str, now: int) -> None:
         database.executescript(_TABLES)
         self._database = database
         self._id = source_id
         query = "SELECT topic, partition, next_offset FROM source_offsets WHERE source = ?"
         self.offsets = {Partition(*row[:2]): row[2] for row in database.execute(query, (source_id,))}
         found = database.execute("SELECT content FROM source_tallies WHERE source = ?", (source_id,)).fetchone()
-        self.tally = msgspec.json.decode(found[0], type=Tally) if found else Tally()
+        try:
+            self.tally = msgspec.json.decode(found[0], type=Tally) if found else Tally()
+        except (msgspec.MsgspecError, UnicodeError):
+            database.execute("REPLACE INTO source_tallies VALUES (? || '.damaged', ?)", (source_id, found[0]))
+            explanation = "They were set aside, and begin at zero. The source still has its offsets."
+            self.tally = Tally(has_begun=True, loss=Loss(now, "A Kafka source's counts cannot be read", explanation))
 
     @contextmanager
     def advancing(self, offsets: Mapping[Partition, int]) -> Iterator[Tally]:
@@ -80,6 +96,13 @@ class Position:
             self.save()
         self.offsets.update(offsets)
 
+    def forget_topic(self, topic: str) -> None:
+        """Forget a topic's offsets and id, in one transaction with the tally."""
+        with self.advancing({}) as tally:
+            del tally.topic_ids[topic]
+            self._database.execute("DELETE FROM source_offsets WHERE source = ? AND topic = ?", (self._id, topic))
+        self.offsets = {partition: offset for partition, offset in self.offsets.items() if partition.topic != topic}
+
     def save(self) -> None:
         """Store the tally."""
         content = msgspec.json.encode(self.tally)
@@ -89,4 +112,4 @@ class Position:
         """Forget the source."""
         with transaction(self._database):
             self._database.execute("DELETE FROM source_offsets WHERE source = ?", (self._id,))
-            self._database.execute("DELETE FROM source_tallies WHERE source = ?", (self._id,))
+            self._database.execute("DELETE FROM source_tallies WHERE source IN (?1, ?1 || '.damaged')", (self._id,))

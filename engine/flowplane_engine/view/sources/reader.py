@@ -15,8 +15,10 @@ from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.view.channel import ChannelClosed
 from flowplane_engine.view.kafka.consumer import Consumer, Edge
 from flowplane_engine.view.kafka.errors import KafkaFailed
+from flowplane_engine.view.sources.losses import Loss, Skipping, find_losses
 from flowplane_engine.view.sources.position import Position
-from flowplane_engine.view.stalls.stall import Reason, Stall
+from flowplane_engine.view.sources.records import NO_VALUE
+from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 from flowplane_engine.view.times import SECOND, describe_duration, to_datetime
 
 if TYPE_CHECKING:
@@ -33,6 +35,10 @@ _PAGE_BYTES: Final = 1024 * 1024
 _FIRST_PAUSE_SECONDS: Final = 0.25
 _MAX_PAUSE_SECONDS: Final = 15.0
 _CURRENT_MS: Final = 10 * SECOND
+# Skipping has ended after this many times the longest lag, which makes an hour by default.
+_CALM_LAGS: Final = 12
+_LOST: Final = "A Kafka source has lost records"
+_MAYBE_LOST: Final = "A Kafka source may have lost records"
 _NO_SPACE: Final = "The cluster's disk is nearly full."
 _UNEXPECTED: Final = "The source has failed unexpectedly. An operator finds the reason in the engine's log."
 _RETENTION: Final = "The source continues by itself, but loses what Kafka deletes before that."
@@ -61,7 +67,7 @@ class Reader(ABC):
 
     def __init__(self, source: Source, view: Surroundings) -> None:
         self.source = source
-        self.position = Position(view.events.database, source.id)
+        self.position = Position(view.events.database, source.id, view.follower.progress.now)
         self._view = view
         self._consumer = Consumer(source.kafka, view.settings.networks, source.topics)
         self._ends: dict[Partition, int] = {}
@@ -83,12 +89,19 @@ class Reader(ABC):
             "skipped_count": tally.skipped_count,
             "lost_count": tally.lost_count,
             "skips": tally.skips,
+            "warnings": [f"{stall.summary}. {stall.explanation}" for stall in self._find_losses()],
             "error": tally.error,
             "error_at": tally.error_at and to_datetime(tally.error_at),
         }
 
-    def find_lag(self) -> Stall | None:
-        """Return the source's stall, if it has one."""
+    def find_stalls(self) -> list[Stall]:
+        """Return the source's stalls."""
+        return [*filter(None, [self._find_lag()]), *self._find_losses()]
+
+    def _find_losses(self) -> Iterator[Stall]:
+        return find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
+
+    def _find_lag(self) -> Stall | None:
         tally, lag_ms = self.position.tally, self._measure_lag()
         if lag_ms < self._view.settings.max_lag_ms:
             return None
@@ -146,6 +159,7 @@ class Reader(ABC):
     async def _find_partitions(self) -> None:
         consumer, position = self._consumer, self.position
         await consumer.refresh()
+        self._follow_topics()
         new = [partition for partition in consumer.leaders if partition not in position.offsets]
         if new or not position.tally.has_begun:
             is_latest = self.source.start == "latest" and not position.tally.has_begun
@@ -156,9 +170,41 @@ class Reader(ABC):
             with position.advancing(offsets) as tally:
                 tally.has_begun = True
 
+    def _follow_topics(self) -> None:
+        """Forget the offsets of each topic that was created again, so that its partitions count as new."""
+        position, tally = self.position, self.position.tally
+        for topic in self.source.topics:
+            known, current = tally.topic_ids.get(topic), self._consumer.topic_ids.get(topic)
+            if current and current != known:
+                if known:
+                    self._leave_topic(topic)
+                tally.topic_ids[topic] = current
+                position.save()
+            elif not known and self._consumer.is_missing(topic) and any(it.topic == topic for it in position.offsets):
+                # A broker that is starting says so too, and reading everything again would repeat old messages.
+                explanation = f"The topic {topic} was missing and has no id. If it is a new one, replace the source."
+                tally.loss = Loss(self._now, _MAYBE_LOST, explanation)
+
+    def _leave_topic(self, topic: str) -> None:
+        tally, offsets = self.position.tally, self.position.offsets
+        unread = sum(max(self._ends.pop(it) - offsets[it], 0) for it in list(self._ends) if it.topic == topic)
+        explanation = (
+            f"The topic {topic} was deleted and created again. The source reads the new one from its beginning. "
+            "Any records that it had not read of the old one are gone."
+        )
+        tally.lost_count += unread
+        tally.loss = Loss(self._now, _LOST if unread else _MAYBE_LOST, explanation)
+        self.position.forget_topic(topic)
+
     async def _read(self) -> None:
         page = Page()
         parts, failure = await self._consumer.fetch(self.position.offsets)
+        known = self.position.tally.topic_ids
+        if known and any(part.is_out_of_range or not part.is_empty for part in parts):
+            # A fetch goes by the name, so its answer may be from a topic that has just been created again.
+            await self._consumer.refresh(is_forced=True)
+            if any(known.get(topic, current) != current for topic, current in self._consumer.topic_ids.items()):
+                return
         self._ends = {partition: end for partition, end in self._ends.items() if partition in self._consumer.leaders}
         self._ends |= {part.partition: part.end for part in parts if not part.is_out_of_range}
         for part in parts:
@@ -187,16 +233,39 @@ class Reader(ABC):
         partition, offset = part.partition, part.next_offset
         if part.unreadable:
             reason, count, end = part.unreadable
-            with self.position.advancing({partition: end}) as tally:
+            with self.position.advancing({partition: end}):
                 if count:  # compaction may leave a transaction's marker without its record
-                    tally.skip(partition, offset, reason, count)
+                    self._skip(partition, offset, reason, count)
         elif part.is_out_of_range:
             first = resumed = (await self._consumer.find_offsets([partition], Edge.EARLIEST))[partition]
-            # Beyond the end, the topic was created again or has lost its newest records.
+            # Beyond the end, the topic has lost its newest records, or was created again in a Kafka without ids.
             if offset > first and self.source.start == "latest":
                 resumed = (await self._consumer.find_offsets([partition], Edge.LATEST))[partition]
             with self.position.advancing({partition: resumed}) as tally:
                 tally.lost_count += resumed - min(offset, first)
+                place = f"partition {partition.number} of the topic {partition.topic}"
+                if offset < first:
+                    explanation = (
+                        f"Kafka deleted {count_of(first - offset, 'record')} of {place} before they were read."
+                    )
+                    tally.loss = Loss(self._now, _LOST, explanation)
+                else:
+                    explanation = f"Kafka no longer has offset {offset} in {place}. The source continues at {resumed}."
+                    tally.loss = Loss(self._now, _MAYBE_LOST, explanation)
+
+    def _skip(self, partition: Partition, offset: int, reason: str, count: int = 1) -> None:
+        tally = self.position.tally
+        tally.skip(partition, offset, reason, count)
+        # Tombstones are normal in a compacted topic, and have nothing that could be lost.
+        if reason != NO_VALUE:
+            earlier = self._find_skipping() or Skipping(self._now)
+            count += earlier.count
+            tally.skipping = Skipping(earlier.since, self._now, count, tally.used_count, tally.skips[0].reason)
+
+    def _find_skipping(self) -> Skipping | None:
+        tally, calm_ms = self.position.tally, _CALM_LAGS * self._view.settings.max_lag_ms
+        is_over = tally.skipping is None or tally.skipping.is_over(self._now, tally.used_count, calm_ms)
+        return None if is_over else tally.skipping
 
     def _note_success(self) -> None:
         self._pauses = pauses()

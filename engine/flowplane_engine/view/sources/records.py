@@ -13,6 +13,7 @@ from flowplane_engine.core.tracing import clean_traceparent
 from flowplane_engine.view.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT_BYTES, InvalidEvent, read_events
 from flowplane_engine.view.monitors.keys import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.view.protocol import Command
+from flowplane_engine.view.sources.formats import explain_format, strip_prefix
 from flowplane_engine.view.times import SECOND
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.kafka.consumer import Record
     from flowplane_engine.view.sources.source import MessageRule
 
+NO_VALUE: Final = "The record has no value."
 _PREFIX: Final = "ce_"
 _NULL: Final = msgspec.Raw(b"null")
 _JSON_ERRORS: Final = (msgspec.DecodeError, UnicodeError, RecursionError)
@@ -44,15 +46,17 @@ class _Content(NamedTuple):
 
 def to_events(record: Record, now: int) -> list[Event]:
     """Return the events of a record in structured or binary mode. Raises `Unusable`."""
+    record = record._replace(value=strip_prefix(record.value))
     attributes = {
         name.removeprefix(_PREFIX): _read_header(record, name) for name in record.headers if name.startswith(_PREFIX)
     }
     if not record.value and not attributes:
-        raise Unusable("The record has no value.")
+        raise Unusable(NO_VALUE)
     try:
         events = read_events(record.value or b"", _read_header(record, "content-type"), attributes, now)
     except InvalidEvent as error:
-        raise Unusable(str(error)) from None
+        # An event in binary mode may have data of any format.
+        raise Unusable(str(error) if attributes else _explain_format(record) or str(error)) from None
     # An event without a time has arrived when Kafka got it, which may be long before the source reads it.
     arrival = record.timestamp if 0 < record.timestamp <= now + MAX_AHEAD_MS else now
     return [msgspec.structs.replace(event, time=arrival) if event.time == now else event for event in events]
@@ -60,6 +64,9 @@ def to_events(record: Record, now: int) -> list[Event]:
 
 def to_messages(record: Record, rule: MessageRule, now: int) -> list[Command]:
     """Return the commands that publish a record's events, or its plain JSON. Raises `Unusable`."""
+    record = record._replace(value=strip_prefix(record.value))
+    if record.value and not record.value.lstrip().startswith(b"{") and (reason := _explain_format(record)):
+        raise Unusable(reason)
     if not record.value or _is_event(record):
         return [_to_message(_read_event(event), record, rule) for event in to_events(record, now)]
     if len(record.value) > MAX_EVENT_BYTES:
@@ -68,6 +75,10 @@ def to_messages(record: Record, rule: MessageRule, now: int) -> list[Command]:
     message_id = _name_message(*record.partition, record.offset, record.timestamp)
     content = _Content(message_id, record.value.removeprefix(codecs.BOM_UTF8))
     return [_to_message(content, record, rule)]
+
+
+def _explain_format(record: Record) -> str:
+    return explain_format(record.value, _read_header(record, "content-type"))
 
 
 def _is_event(record: Record) -> bool:

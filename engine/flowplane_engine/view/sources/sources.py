@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.view.events.file import LaterFormat
 from flowplane_engine.view.protocol import SOURCES_FILE
-from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.secret_files import EntryFile
 from flowplane_engine.view.sources.source import Source
 
 if TYPE_CHECKING:
@@ -43,31 +43,31 @@ class Sources:
     def __init__(self, view: Surroundings) -> None:
         self.readers: dict[str, Reader] = {}
         self._view = view
-        self._file = Path(view.settings.data) / SOURCES_FILE
+        self.file = EntryFile(Path(view.settings.data) / SOURCES_FILE, Source)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._has_changed = asyncio.Event()
         # After a downgrade, the sources rest with the file of their offsets.
         with suppress(LaterFormat):
-            self.readers = {source.id: self._open(source) for source in read_entries(self._file, Source)}
+            self.readers = {source.id: self._open(source) for source in self.file.entries}
 
     def add(self, source: Source) -> Reader:
         """Store a source, which begins to read. Raises `OSError` and `LaterFormat`."""
         reader = self._open(source)
-        write_entries(self._file, [*(it.source for it in self.readers.values()), source])
+        self.file.write([*(it.source for it in self.readers.values()), source])
         self.readers[source.id] = reader
         self._has_changed.set()
         return reader
 
     def delete(self, source_id: str) -> None:
         """Delete a source with its offsets. Its events stay. Raises `OSError`."""
-        write_entries(self._file, [it.source for it in self.readers.values() if it.source.id != source_id])
+        self.file.write([it.source for it in self.readers.values() if it.source.id != source_id])
         if task := self._tasks.pop(source_id, None):
             task.cancel()
         self.readers.pop(source_id).position.delete()
 
     def find_lags(self) -> list[Stall]:
-        """Return a stall for each source that lags."""
-        return [stall for reader in self.readers.values() if (stall := reader.find_lag())]
+        """Return the stalls of the sources that lag, lose records or skip them."""
+        return [stall for reader in self.readers.values() for stall in reader.find_stalls()]
 
     async def run(self) -> None:
         """Run until this is cancelled."""

@@ -29,6 +29,7 @@ class Reason(StrEnum):
     WAITING_CASE = "waiting_case"
     LAGGING_EXPORT = "lagging_export"
     LAGGING_SOURCE = "lagging_source"
+    UNREADABLE_DATA = "unreadable_data"
 
 
 class Place(NamedTuple):

@@ -120,4 +120,5 @@ def test_a_damaged_model_is_logged_without_its_monitor(scenario, tmp_path, caplo
     scenario.restart()
 
     assert scenario.ask("monitors/orders/comparison")["state"] == "no_model"
-    assert caplog.messages == ["model_lost reason=file_damaged"]
+    assert caplog.messages == ["model_set_aside reason=file_damaged"]
+    assert scenario.stalls() == [("unreadable_data", "monitor-models/orders.json", 0)]

@@ -157,7 +157,8 @@ def test_an_outage_is_a_stall_and_what_kafka_deletes_meanwhile_is_lost(client, k
     assert (stall["reason"], "accepts no connection" in stall["explanation"]) == ("lagging_source", True)
     with Relay(kafka.relay_address, kafka.relayed_address):
         client.wait_for(source, state="current", taken_count=3, lost_count=3)
-        assert client.ask("stalls")["items"] == []
+        (stall,) = client.ask("stalls")["items"]
+        assert stall["explanation"].startswith("Kafka deleted 3 records")
     assert [it["id"] for it in stored(client, "outage")] == ["0", "4", "5"]
 
 

@@ -16,16 +16,16 @@ import msgspec
 
 from flowplane_engine.children import exit_with_parent, python_command
 from flowplane_engine.view.monitors.comparison.job import Job, Outcome
-from flowplane_engine.view.secret_files import read_entries, write_entries
+from flowplane_engine.view.protocol import MODELS_FOLDER
+from flowplane_engine.view.secret_files import EntryFile
 
 if TYPE_CHECKING:
     from flowplane_engine.view.monitors.comparison.job import Cases
     from flowplane_engine.view.protocol import ViewSettings
+    from flowplane_engine.view.stalls.stall import Stall
 
 logger = logging.getLogger(__name__)
 
-# In the node's data folder, beside the monitors' definitions: nothing could rebuild a model.
-_FOLDER: Final = "monitor-models"
 _MAX_SECONDS: Final = 300
 # An open page asks again and again. Its monitor rests this many times as long as its comparison took.
 _REST_FACTOR: Final = 4
@@ -66,23 +66,30 @@ class Comparisons:
     """Results are kept only in memory, because asking computes them again."""
 
     def __init__(self, settings: ViewSettings) -> None:
-        self._folder = Path(settings.data) / _FOLDER
+        self._folder = Path(settings.data) / MODELS_FOLDER
         self._known: dict[str, Comparison] = {}
+        self._stalls: dict[str, list[Stall]] = {}
         self._one_at_a_time = asyncio.Lock()
 
     def find(self, monitor_id: str) -> Comparison | None:
         """Return a monitor's comparison, if it has a model."""
         if monitor_id not in self._known:
-            # The file's name is the monitor's id, which no log may have.
-            for model in read_entries(self._file(monitor_id), StoredModel, logged_as="model"):
+            file = self._open(monitor_id)
+            self._stalls[monitor_id] = file.find_stalls()
+            for model in file.entries:
                 self._known[monitor_id] = Comparison(model)
         return self._known.get(monitor_id)
+
+    def find_stalls(self) -> list[Stall]:
+        """Return a stall for each model that was asked for and cannot be read."""
+        return [stall for stalls in self._stalls.values() for stall in stalls]
 
     def put(self, monitor_id: str, model: StoredModel | None) -> None:
         """Replace or remove a monitor's model. Raises `OSError`."""
         if model or self._folder.exists():
             self._folder.mkdir(mode=0o700, exist_ok=True)
-            write_entries(self._file(monitor_id), [model] if model else [])
+            self._open(monitor_id).write([model] if model else [], keeps_unread=False)
+        self._stalls.pop(monitor_id, None)
         if (earlier := self._known.pop(monitor_id, None)) and earlier.task:
             earlier.task.cancel()
 
@@ -106,8 +113,9 @@ class Comparisons:
         # A process that was killed may have been so by chance, so the same cases are tried again.
         comparison.digest = digest if outcome else b""
 
-    def _file(self, monitor_id: str) -> Path:
-        return self._folder / f"{monitor_id}.json"
+    def _open(self, monitor_id: str) -> EntryFile[StoredModel]:
+        # The file's name is the monitor's id, which no log may have.
+        return EntryFile(self._folder / f"{monitor_id}.json", StoredModel, logged_as="model")
 
 
 async def _run_process(job: Job) -> Outcome | None:
