@@ -39,6 +39,8 @@ _BY_MESSAGE: Final = (
         "^(?!No process with the id)",
         "Deploy a version of the called process that a call activity can start, and retry.",
     ),
+    ("limit", "to allow as much again", "If the model is at fault, cancel the instance. Otherwise retry to continue."),
+    ("limit", "^The node's memory is full", "Free some memory or give the cluster a larger size, and retry."),
     (
         "limit",
         "keeps splitting|keeps triggering itself|infinite recursion",
