@@ -38,6 +38,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         shop = ada.connect_shop(cluster_id)
         assert_overview_fills_without_moving(ada, shop, cluster)
         checker.check()
+        select_rows(ada, checker, cluster)
         retry_a_stall(page, checker)
         ada.open(f"{cluster}/view/processes")
         checker.check()
@@ -96,6 +97,30 @@ def assert_overview_fills_without_moving(ada, shop, cluster):
     expect(page.locator("#figure-incidents strong")).to_have_text("6")
     expect(page.locator("#view-figures")).to_contain_text("As of")
     assert measure() == empty
+
+
+def select_rows(ada, checker, cluster):
+    page = ada.page
+    ada.open(f"{cluster}/view/instances?state=incident")
+    page.get_by_label("Variable").fill("order.id != 10467")
+    page.get_by_role("button", name="Add condition").click()
+    page.keyboard.type("order.id > 1")
+    page.keyboard.press("Enter")
+    expect(page.locator(".reading")).to_contain_text("“order.id” is greater than the number 1.")
+    expect(page.locator("#selection")).to_be_hidden()
+    for row in (0, 2):
+        page.get_by_role("checkbox").nth(row).check()
+    expect(page.locator("#selection")).to_contain_text("2 selected")
+    checker.check()
+    page.get_by_role("button", name="Cancel instances").click()
+    expect(page.locator("#samples tbody tr")).to_contain_text(["order.id: 10"] * 2)
+    checker.check()
+    ada.open(f"{cluster}/view/attention")
+    page.get_by_role("checkbox").first.check()
+    checker.check()
+    page.get_by_role("button", name="Retry").click()
+    expect(page.get_by_role("heading", level=1)).to_have_text("Retry 1 instance")
+    ada.open(cluster)
 
 
 def retry_a_stall(page, checker):

@@ -13,6 +13,8 @@ from tests.view.opensearch.proxy import Proxy
 
 DESTINATION = {"url": "https://search.test", "username": "exporter", "password": "hidden"}
 
+TRIGGERS = "sqlite_temp_master WHERE type = 'trigger'"
+
 
 @pytest.fixture
 def scenario(tmp_path):
@@ -70,7 +72,7 @@ def test_the_journal_is_bounded_by_the_history_and_ends_with_the_export(scenario
     scenario.start()
     assert scenario.request(f"exports/{export['id']}", method="DELETE").status == 200
     assert scenario.request(f"exports/{export['id']}", method="DELETE").status == 404
-    assert (count(scenario, "changes"), count(scenario, "sqlite_temp_master")) == (0, 0)
+    assert (count(scenario, "changes"), count(scenario, TRIGGERS)) == (0, 0)
 
 
 @pytest.mark.parametrize("has_missed_changes", [False, True])
@@ -78,7 +80,7 @@ def test_an_export_copies_again_only_after_a_release_without_exports_has_run(sce
     scenario.create_export(DESTINATION)
     scenario.database.execute("UPDATE export_positions SET source = 4")
     scenario.start()
-    for (name,) in scenario.database.execute("SELECT name FROM sqlite_temp_master").fetchall():
+    for (name,) in scenario.database.execute("SELECT name FROM sqlite_temp_master WHERE type = 'trigger'").fetchall():
         scenario.database.execute(f"DROP TRIGGER {name}")
     if has_missed_changes:
         scenario.start()
@@ -129,7 +131,7 @@ def test_a_webhook_for_this_stall_stays_readable_for_the_previous_release(scenar
 
 def test_a_view_without_an_export_does_not_pay_for_one(scenario):
     scenario.finish()
-    assert count(scenario, "sqlite_temp_master") == count(scenario, "sqlite_master WHERE name = 'changes'") == 0
+    assert count(scenario, TRIGGERS) == count(scenario, "sqlite_master WHERE name = 'changes'") == 0
     script = "import sys, flowplane_engine.view.process; print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", script], text=True).split()
     assert not [name for name in modules if name.endswith((".exporter", ".journal", ".search.server", "h11"))]

@@ -37,8 +37,11 @@ def test_an_unreadable_entry_and_an_unknown_member_are_written_back(tmp_path, ki
     view = open_view(tmp_path)
     assert [it["id"] for it in view.ask(kind)["items"]] == [first]
     assert view.stalls() == [("unreadable_data", file.name, 1)]
-    view.ask(f"{kind}/{add(view, kind, 'second')}", method="DELETE")
-    assert json.loads(file.read_text()) == [entry | {"colour": "red"}, later]
+    if kind != "exports":  # a cluster has only one for search
+        view.ask(f"{kind}/{add(view, kind, 'second')}", method="DELETE")
+        assert json.loads(file.read_text()) == [entry | {"colour": "red"}, later]
+    view.ask(f"{kind}/{first}", method="DELETE")
+    assert json.loads(file.read_text()) == [later]
 
 
 @pytest.mark.parametrize("kind", FILES)
