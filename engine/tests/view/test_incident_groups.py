@@ -38,8 +38,18 @@ def test_incidents_are_grouped_by_their_error(messages, groups):
 def test_the_rarest_errors_share_a_stall():
     shop = fail([*ascii_lowercase, "z"])
     mixed, frequent, *others = shop.ask("stalls")["items"]
-    assert (mixed["summary"], mixed["is_mixed"], len(shop.keys(stall=mixed["id"]))) == ("17 other errors", True, 17)
+    assert (mixed["summary"], mixed["is_mixed"]) == ("17 different errors", True)
+    assert len(shop.keys(stall=mixed["id"])) == 17
     assert (frequent["summary"], len(others)) == ("z", 8)
+
+
+def test_a_flood_is_grouped_over_several_searches(monkeypatch):
+    monkeypatch.setattr("flowplane_engine.view.stalls.incidents._READ_AT_ONCE", 2)
+    shop = fail(["Timeout"] * 3)
+    counts = [(it["is_mixed"], it["count"], len(shop.keys(stall=it["id"]))) for it in shop.ask("stalls")["items"]]
+    assert counts == [(False, 2, 2), (True, 1, 1)]
+    shop.wait(10)
+    assert shop.stalls() == [("incident", "pay", 3)]
 
 
 def test_lists_are_filtered_by_a_part_of_the_message():

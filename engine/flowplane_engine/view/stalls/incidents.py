@@ -22,20 +22,23 @@ _MAX_SUMMARY_LENGTH: Final = 120
 _MAX_GROUPS_AT_ELEMENT: Final = 10
 # Many elements get fewer groups each, so that the list of stalls has room for the other reasons.
 _MAX_GROUPS: Final = 200
+# A search reads so many new messages. After a flood or a restart, the others wait in the mixed stall.
+_READ_AT_ONCE: Final = 5000
+_UNREAD: Final = -1
 # Each message is read once. The table is temporary, so the file stays as earlier releases know it.
 _TABLE: Final = "CREATE TEMP TABLE IF NOT EXISTS incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT)"
 _ADD: Final = """
 INSERT INTO incident_errors SELECT key, error_of(message), wording_of(message) FROM incidents
-WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors)"""
+WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors) LIMIT ?"""
 _HAS_ENDED_ONES: Final = """
 SELECT (SELECT count(*) FROM incident_errors) > 2 * (SELECT count(*) FROM incidents WHERE ended_at IS NULL)"""
 _FORGET: Final = "DELETE FROM incident_errors WHERE incident NOT IN (SELECT key FROM incidents WHERE ended_at IS NULL)"
-_ERROR: Final = "coalesce((SELECT error FROM incident_errors WHERE incident = key), error_of(message))"
-_GROUPS: Final = """
+_ERROR: Final = "coalesce((SELECT error FROM incident_errors WHERE incident = key), {})"
+_GROUPS: Final = f"""
 SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low) != max(high) FROM (
-    SELECT step, reason, error, count(*) AS size, min(raised_at) AS since, max(key) AS newest, min(wording) AS low,
-        max(wording) AS high
-    FROM incidents CROSS JOIN incident_errors ON incident = key WHERE ended_at IS NULL GROUP BY 1, 2, 3
+    SELECT step, reason, coalesce(error, {_UNREAD}) AS error, count(*) AS size, min(raised_at) AS since,
+        max(key) AS newest, min(wording) AS low, max(wording) AS high
+    FROM incidents LEFT JOIN incident_errors ON incident = key WHERE ended_at IS NULL GROUP BY 1, 2, 3
 ) CROSS JOIN steps s ON s.id = step GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 5 DESC, 6, 7"""
 
 
@@ -69,10 +72,13 @@ class IncidentGroups:
             limit -= 1
         for (process_id, element_id, kind), groups in by_place.items():
             place = find_place(self._database, process_id, element_id)
-            named = groups if len(groups) <= limit else groups[: limit - 1]
-            yield from (self._describe(place, kind, group) for group in named)
-            if rest := groups[len(named) :]:
-                yield _describe_rest(place, kind, named, rest)
+            read = [group for group in groups if group.error != _UNREAD]
+            named = read if len(groups) <= limit else read[: limit - 1]
+            error = _ERROR.format("error_of(message)" if len(read) == len(groups) else _UNREAD)
+            for group in named:
+                yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
+            if rest := [group for group in groups if group not in named]:
+                yield _describe_rest(place, kind, rest, _select(place, kind, f"{error} NOT IN", named))
 
     def _read_new_messages(self) -> None:
         database = self._database
@@ -82,31 +88,32 @@ class IncidentGroups:
             self._rebuilds = count_rebuilds(database)
         elif database.execute(_HAS_ENDED_ONES).fetchone()[0]:
             database.execute(_FORGET)
-        database.execute(_ADD)
+        database.execute(_ADD, (_READ_AT_ONCE,))
 
-    def _describe(self, place: Place, kind: str, group: _Group) -> Stall:
+    def _describe(self, place: Place, kind: str, group: _Group, tokens: Tokens) -> Stall:
         (message,) = self._database.execute("SELECT message FROM incidents WHERE key = ?", (group.newest,)).fetchone()
         text = strip_frames(message) or "An incident"
         text = mask_values(text) if group.has_several_wordings else text
         summary = text if len(text) <= _MAX_SUMMARY_LENGTH else f"{text[:_MAX_SUMMARY_LENGTH]}…"
-        tokens, advice = _select(place, kind, "IN", [group]), advise(kind, message)
+        advice = advise(kind, message)
         return Stall(
             Reason.INCIDENT, summary, message, advice, group.size, group.since, kind, place, tokens, str(group.error)
         )
 
 
-def _describe_rest(place: Place, kind: str, named: list[_Group], rest: list[_Group]) -> Stall:
-    summary = f"{len(rest):,} {'other' if named else 'different'} errors"
+def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) -> Stall:
+    summary = f"{len(rest):,} different errors"
     explanation = "This step has too many different errors to list each one."
+    if any(group.error == _UNREAD for group in rest):
+        summary, explanation = "Incidents that are not grouped yet", "The view is still reading their messages."
     advice = "Filter the instances by their incident's message, and retry those whose cause is fixed."
     count, since = sum(it.size for it in rest), min(it.since for it in rest)
-    tokens = _select(place, kind, "NOT IN", named)
     return Stall(Reason.INCIDENT, summary, explanation, advice, count, since, kind, place, tokens, MIXED)
 
 
-def _select(place: Place, kind: str, operator: str, groups: list[_Group]) -> Tokens:
+def _select(place: Place, kind: str, test: str, groups: list[_Group]) -> Tokens:
     errors = ", ".join(str(group.error) for group in groups)
-    condition = f"ended_at IS NULL AND step IN {place.step_list} AND reason = ? AND {_ERROR} {operator} ({errors})"
+    condition = f"ended_at IS NULL AND step IN {place.step_list} AND reason = ? AND {test} ({errors})"
     return Tokens("incidents", "owner", "raised_at", condition, (kind,))
 
 
