@@ -30,9 +30,10 @@ from tests.cluster.nodes import Cluster
 from tests.dmn.build import DISCOUNT, decision_task
 from tests.node.process import ROOT, NodeProcess
 from tests.rest.client import Rest
+from tests.view.client import ViewClient
 
 # The commit that first wrote each data format. docs/engine.md has the same list.
-FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293"}
+FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
@@ -139,6 +140,15 @@ def assert_questions_finish(node):
         assert len(rest.take_jobs("stopped")) == 1
 
 
+def leave_controls(node):
+    """Leave a limit and an instance stopped at it in a snapshot, and a pause only in the log."""
+    with ViewClient(node.port) as client:
+        client.request("PATCH", "limits", json={"instance_megabytes": 1}).raise_for_status()
+        node.create({"text": "x" * 2**20}, "sleeper")
+        assert node.request("/snapshot", "POST")[0] == 200
+        client.request("POST", "processes/process/pause").raise_for_status()
+
+
 def record(version, folder):
     (data := folder / "data").mkdir()
     program = check_out(FIRST_COMMITS[version], folder)
@@ -149,6 +159,8 @@ def record(version, folder):
             leave_orders(node)
             if version == 4:
                 leave_questions(node)
+            if version == 5:
+                leave_controls(node)
             servers = [node.log_server()]
     else:
         with Cluster(data, program=program) as cluster:

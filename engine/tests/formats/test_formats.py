@@ -87,6 +87,17 @@ def test_a_single_node_of_format_4_opens(tmp_path):
         assert_questions_finish(node)
 
 
+def test_a_single_node_of_format_5_opens(tmp_path):
+    unpack(5, tmp_path)
+
+    with NodeProcess(tmp_path / "node-0") as node, ViewClient(node.port) as client:
+        assert client.request("GET", "limits").json()["instance_megabytes"] == 1
+        assert b"flowplane_engine_incidents 1" in node.request("/metrics")[1]
+        assert not node.take_jobs()
+        client.request("POST", "processes/process/resume").raise_for_status()
+        assert_orders_finish(Client({0: node}), other_instances=1)
+
+
 @pytest.mark.product
 def test_the_first_decision_raises_the_format_on_every_node(tmp_path):
     with Cluster(tmp_path) as cluster:
