@@ -25,6 +25,8 @@ _REASONS = {
     "lagging_view": "A view that lags",
     "lagging_export": "An export that lags",
     "lagging_source": "A Kafka source that lags, or loses or skips records",
+    "shortage": "A shortage of memory or disk",
+    "paused_process": "A process that is paused",
     "unreadable_data": "Stored data that cannot be read",
 }
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}

@@ -92,7 +92,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
             return redirect(
                 page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
             )
-    preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, selection)
+    preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)
     unselected = wanted.query | {"key": None, "incident": None}
@@ -134,9 +134,9 @@ def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at:
     return {"filter": pinned | ({"state": "incident"} if action == "retry" else {})}
 
 
-def _preview(page: ViewPage, selection: Json) -> Json:
-    # The instances do not depend on the action, whose form is not filled in yet.
-    body = {"action": {"type": "retry"}, "dry_run": True, **selection}
+def _preview(page: ViewPage, action: str, selection: Json) -> Json:
+    # The instances do not depend on the action, whose form is not filled in yet. Only cancelling works with a lag.
+    body = {"action": {"type": "cancel" if action == "cancel" else "retry"}, "dry_run": True, **selection}
     return page.accept(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body))
 
 

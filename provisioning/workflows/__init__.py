@@ -32,6 +32,8 @@ STALL_REASONS = (
     "lagging_source",
     "waiting_case",
     "unreadable_data",
+    "shortage",
+    "paused_process",
 )
 
 _COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")

@@ -17,7 +17,9 @@ from flowplane_engine.view.repairs.previews import Previews
 from flowplane_engine.view.repairs.runner import RepairRunner
 from flowplane_engine.view.sources.sources import Sources, Surroundings
 from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.stalls.holds import Holds
 from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.stalls.shortages import Shortages
 
 if TYPE_CHECKING:
     import sqlite3
@@ -43,7 +45,8 @@ class View:
         self.follower = Follower(database, progress)
         self.events = EventStore(self.follower, settings)
         self.event_commits = GroupCommits(self.events)
-        self.stalls = StallFinder(database)
+        holds, self._shortages = Holds(database), Shortages()
+        self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
@@ -56,7 +59,8 @@ class View:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
-        return [*find_own_lag(self.follower), *in_workflows, *lags, *self._find_unreadable_data()]
+        of_nodes = [*self._shortages.find(self.follower.progress), *find_own_lag(self.follower)]
+        return [*of_nodes, *in_workflows, *lags, *self._find_unreadable_data()]
 
     def _find_unreadable_data(self) -> list[Stall]:
         files = self.alerts.file, self.sources.file, self.monitors.file

@@ -93,17 +93,17 @@ _STATUS_MESSAGES = {
     NodeStatus.STARTING: "The engine is reading its data.",
     NodeStatus.STOPPING: "The engine is stopping.",
     NodeStatus.DISK_LOW: (
-        "The engine's disk is nearly full. Running instances continue, but new instances, messages and deployments "
-        "are rejected until an operator frees space."
+        "The engine's disk is nearly full. Running instances continue, but new work is rejected until an "
+        "operator frees space."
     ),
     NodeStatus.DISK_FULL: "The engine's disk is full. No data is lost. Work resumes when an operator frees space.",
     NodeStatus.MEMORY_LOW: (
-        "The engine's memory is nearly full, so it rejects new instances, messages and deployments. Complete or "
-        "cancel instances, or choose a larger size."
+        "The engine's memory is nearly full, so it rejects new work. Running instances, buffered messages and deployed "
+        "models use it: see the cluster's alerts, and free memory or choose a larger size."
     ),
     NodeStatus.MEMORY_FULL: (
-        "The engine's memory is full, so no new work starts and timers wait. Complete or cancel instances, or choose a "
-        "larger size."
+        "The engine's memory is full, so no new work starts and timers wait. See the cluster's alerts, and free memory "
+        "or choose a larger size."
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
     NodeStatus.LOG_UNAVAILABLE: (

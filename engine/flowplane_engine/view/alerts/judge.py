@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
+# These are known even if the view has no instances, such as on a full disk.
+_WITHOUT_INSTANCES: Final = (Reason.SHORTAGE, Reason.LAGGING_VIEW)
 _MAX_CLOSED: Final = 1000
 _KEPT_MS: Final = 30 * DAY
 _MAX_TEXT_LENGTH: Final = 1000
@@ -90,7 +92,7 @@ class Judge:
         if not is_complete or self._watched_since is None:
             self._watched_since = seconds if is_complete else None
         is_settled = self._watched_since is not None and seconds - self._watched_since >= 2 * self._delay
-        found = {stall.id: stall for stall in stalls if is_settled or stall.reason is Reason.LAGGING_VIEW}
+        found = {stall.id: stall for stall in stalls if is_settled or stall.reason in _WITHOUT_INSTANCES}
         alerts = self.list_open()
         # A full list may have left out any stall.
         gone = [key for key in alerts if key not in found] if is_settled and len(stalls) < MAX_STALLS else []

@@ -13,12 +13,13 @@ from flowplane_engine.view.api.previews import describe_preview
 from flowplane_engine.view.api.request import Input, Key, Refused, not_found
 from flowplane_engine.view.api.rows import Listing, Page, read_rows
 from flowplane_engine.view.follower import ViewState
-from flowplane_engine.view.repairs.actions import AnyAction, Retry
+from flowplane_engine.view.repairs.actions import AnyAction, Cancel, Retry
 
 if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json, Routes, ViewRequest
 
 MAX_INSTANCES: Final = 100_000
+_LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before")
 _COUNTS: Final = ", ".join(
     f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
     for name, states in (
@@ -58,9 +59,7 @@ def _start(request: ViewRequest) -> Json:
     body = request.read_body(_NewRepair)
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
-    if request.view.follower.state is not ViewState.CURRENT:
-        detail = "The view does not show the present, so it cannot repair. Nothing was changed. Try again soon."
-        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
+    _check_lag(request.view.follower.state, body)
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
     if body.preview_id is not None:
         if (confirmed := request.view.previews.find(body.preview_id)) is None:
@@ -75,6 +74,22 @@ def _start(request: ViewRequest) -> Json:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     return _describe(request, request.view.repairs.add(_narrow(request, body, instances), instances, body.requested_by))
+
+
+def _check_lag(state: ViewState, body: _NewRepair) -> None:
+    """A view that lags may be the victim of what is to be cancelled. It can select by what does not change."""
+    if state is ViewState.CURRENT:
+        return
+    advice = "Try again soon."
+    if isinstance(body.action, Cancel):
+        if (wanted := body.filter) is None:
+            return
+        lasting = _RepairFilter(**{name: getattr(wanted, name) for name in _LASTING_FILTERS})
+        if state is ViewState.BEHIND and wanted in (lasting, msgspec.structs.replace(lasting, state="active")):
+            return
+        advice = "You can cancel instances by their keys, or all of a process, and pause that process."
+    detail = f"The view does not show the present, so it cannot repair. Nothing was changed. {advice}"
+    raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
 def _narrow(request: ViewRequest, body: _NewRepair, instances: list[int]) -> AnyAction:

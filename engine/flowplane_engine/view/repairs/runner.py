@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.view.repairs.actions import AnyAction, NothingToDo, RepairFailed, Retry
+from flowplane_engine.view.repairs.actions import AnyAction, Cancel, NothingToDo, RepairFailed, Retry
 from flowplane_engine.view.store.database import count_rebuilds, transaction
 from flowplane_engine.view.store.retention import TROUBLED_MS
 from flowplane_engine.view.times import MINUTE, SECOND
@@ -40,6 +40,12 @@ SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1)
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
+_CANCELLATIONS: Final = f"""
+SELECT repair, instance FROM repair_items
+WHERE state = 'pending' AND repair IN (SELECT id FROM repairs WHERE type = 'cancel')
+ORDER BY repair DESC, rowid DESC LIMIT {_AT_ONCE}"""
+# A view that is still called current may lack the instances of the last seconds.
+_MAX_LAG_MS: Final = SECOND
 _MAX_CHECKED: Final = 2000
 # A worker that fails again does so soon.
 _RETRY_SETTLES_MS: Final = 2 * SECOND
@@ -100,8 +106,12 @@ class RepairRunner:
             if not sent and not pending:
                 await self._has_work.wait()
                 continue
+            follower = self._follower
+            lags = follower.state != "current" or follower.progress.now - follower.as_of > _MAX_LAG_MS
+            if lags and (items := self._database.execute(_CANCELLATIONS).fetchall()):
+                await asyncio.gather(*(self._cancel_unseen(*item) for item in items))
             # A plan needs the present, and a view that is rebuilt knows no instance yet.
-            if self._follower.state == "current":
+            elif follower.state == "current":
                 repairs = {item[0] for item in (*sent, *pending)}
                 if len(actions := self._read_actions(repairs)) < len(repairs):
                     continue
@@ -111,6 +121,16 @@ class RepairRunner:
                     plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
                 await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
             await asyncio.sleep(_PAUSE_SECONDS)
+
+    async def _cancel_unseen(self, repair: int, instance: int) -> None:
+        """Cancel an instance whose present the view does not have. The engine's answer decides."""
+        self._mark(repair, instance, "sent")
+        answer = await self._send(*Cancel().plan(self._database, instance))
+        if answer.status < HTTPStatus.BAD_REQUEST:
+            self._mark(repair, instance, "succeeded")
+            return
+        state = "skipped" if answer.status == HTTPStatus.NOT_FOUND else "failed"
+        self._mark(repair, instance, state, msgspec.json.decode(answer.body)["detail"])
 
     def _stop_outdated(self) -> None:
         """After a restore, a key may belong to another instance."""

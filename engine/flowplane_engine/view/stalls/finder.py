@@ -16,6 +16,7 @@ from flowplane_engine.view.times import SECOND
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Callable
 
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -30,7 +31,9 @@ _REST: Final = 10
 class StallFinder:
     """Finds the stalls in the view's file."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, explain: Callable[[list[Stall]], list[Stall]] = list) -> None:
+        """`explain` may replace stalls by what only the node knows."""
+        self._explain = explain
         self._database = database
         self._incidents = IncidentGroups(database)
         self._paces = Paces(database)
@@ -52,6 +55,7 @@ class StallFinder:
                 *find_deadlocks(database, now),
                 *find_long_waits(database, now, self._paces, explained),
             ]
+            stalls = self._explain(stalls)
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
             self._stalls, self._found_at, self._changes = stalls[:MAX_STALLS], now, database.total_changes
             self._rest_ms = measure_rest(started_at)

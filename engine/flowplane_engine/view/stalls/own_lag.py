@@ -26,7 +26,7 @@ def find_own_lag(follower: Follower) -> list[Stall]:
     elif progress.is_current:
         summary = f"The view is {describe_duration(progress.now - since)} behind"
         explanation = "The engine writes its log faster than the view reads it. The engine is not affected."
-        advice = "Wait for the load to fall, or give the cluster more CPU."
+        advice = "If a process is running away, pause it or cancel its instances. Otherwise give the cluster more CPU."
     else:
         summary = f"The view is {describe_duration(progress.now - since)} behind"
         explanation = "The node that runs the view cannot read the log."

@@ -20,8 +20,10 @@ _OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
 class Reason(StrEnum):
     """Why something is stuck, in the order of urgency."""
 
+    SHORTAGE = "shortage"
     LAGGING_VIEW = "lagging_view"
     INCIDENT = "incident"
+    PAUSED_PROCESS = "paused_process"
     OVERDUE_TIMER = "overdue_timer"
     NO_WORKER = "no_worker"
     UNMATCHED_MESSAGE = "unmatched_message"

@@ -1,0 +1,147 @@
+"""On real nodes, people can stop a model and free memory whatever the view does, and an alert tells them to."""
+
+import pytest
+from tests.bpmn import build as b
+from tests.cluster.client import wait_until
+from tests.cluster.nodes import Cluster
+from tests.core.growth import AWAIT, PAY
+from tests.node.process import NodeProcess, suspend
+from tests.rest.client import assert_refused, result_of
+from tests.view.client import ViewClient, find_view
+from tests.view.scenario import ViewScenario
+
+ORDERS = b.process(b.start(), AWAIT, PAY)
+TEXT = "x" * 200_000
+VIEW = "--view", "yes", "--alert-delay", "1"
+
+
+def post(client, path, **body):
+    return result_of(client.request("POST", path, json=body))
+
+
+def send_until_refused(client, path, **body):
+    for _ in range(1000):
+        if (response := client.http.post(path, json=body)).is_error:
+            return response
+    pytest.fail("nothing was refused")
+
+
+def wait_for_shortage(client):
+    def find():
+        alerts = client.request("GET", "alerts").json().get("items", ())
+        return next((it["stall"] for it in alerts if it["stall"]["reason"] == "shortage"), None)
+
+    return wait_until(find)
+
+
+@pytest.mark.faults
+def test_a_loop_is_paused_and_cancelled_while_the_view_hangs(node, client):
+    client.deploy(b.process(b.start(), b.exclusive("again"), b.task("idle"), "again"))
+    client.ask("overview")
+    suspend(find_view(node))
+    key = client.start("process")
+
+    post(client, "processes/process/pause")
+
+    (use,) = result_of(client.request("GET", "limits"))["use"]["processes"]
+    assert (use["largest_key"], use["is_paused"]) == (key, True)
+    assert len({node.status()["position"] for _ in range(50)}) == 1
+    assert post(client, "processes/process/cancellation")["count"] == 1
+
+
+@pytest.mark.faults
+def test_any_node_of_a_cluster_controls_all_partitions(tmp_path):
+    with Cluster(tmp_path) as cluster, ViewClient(cluster.nodes[2].port, retries=True) as client:
+        client.deploy(b.process(b.start(), PAY))
+        keys = [client.start("process") for _ in range(6)]
+        post(client, "processes/process/pause")
+        cluster.wait_until_equal()
+        assert not cluster.nodes[1].take_jobs()
+        preview = post(client, "processes/process/cancellation", dry_run=True)
+        later = client.start("process")
+
+        assert post(client, "processes/process/cancellation", preview_id=preview["preview_id"])["count"] == len(keys)
+
+        post(client, "processes/process/resume")
+        assert wait_until(cluster.nodes[1].waiting_instances) == {int(later)}
+
+
+@pytest.mark.faults
+def test_misspelt_messages_stop_at_their_quota_are_named_and_can_be_deleted(tmp_path):
+    options = *VIEW, "--memory-limit", "256", "--partitions", "2"
+    with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:
+        result_of(client.request("PATCH", "limits", json={"message_megabytes": 10}))
+        message = {"name": "payd", "timeToLive": 3_600_000, "variables": {"text": TEXT}}
+        assert_refused(send_until_refused(client, "messages/publication", **message), 503, "quota of 10 MB")
+        client.deploy(ORDERS)
+
+        assert "48 messages named “payd” (9.2 MB)" in wait_for_shortage(client)["explanation"]
+        assert_refused(client.request("POST", "messages/deletion", json={"name": "payd", "key": "1"}), 400, "key")
+        assert post(client, "messages/deletion", name="payd")["count"] == 48
+        assert client.ask("stalls")["items"] == client.ask("messages")["items"] == []
+
+
+@pytest.mark.faults
+def test_a_node_that_is_short_of_memory_names_the_process_and_takes_its_messages(tmp_path):
+    with NodeProcess(tmp_path / "data", *VIEW, "--memory-limit", "120") as node, ViewClient(node.port) as client:
+        client.deploy(ORDERS)
+        start = {"processDefinitionId": "process", "variables": {"order": "o-1", "text": TEXT}}
+
+        def is_alerted():
+            # Buffers come and go, so the first refusal may be early.
+            assert_refused(send_until_refused(client, "process-instances", **start), 503, "memory is nearly full")
+            return node.status()["attention"]
+
+        wait_until(is_alerted)
+
+        assert "instances of “process”" in wait_for_shortage(client)["explanation"]
+        client.post("messages/publication", name="paid", correlationKey="o-1")
+        assert len(client.take_jobs("pay")) == 1
+
+
+@pytest.mark.faults
+def test_with_a_view_that_has_no_space_an_alert_opens_and_a_repair_cancels(tmp_path):
+    with NodeProcess(tmp_path / "data", *VIEW) as node, ViewClient(node.port) as client:
+        client.deploy(ORDERS)
+        key = client.start("process", order="o-1", text=TEXT)
+        node.stop()
+        node.options += ("--disk-reserve", str(10**9))
+        node.start()
+
+        explanation = wait_for_shortage(client)["explanation"]
+        assert ("snapshots 0.2 MB" in explanation, "1 instance of “process”" in explanation) == (True, True)
+        repair = post(client, "repairs", action={"type": "cancel"}, instances=[key, int(key) + 1000])["id"]
+
+        wait_until(lambda: client.request("GET", f"repairs/{repair}").json()["state"] == "done")
+        outcomes = client.request("GET", f"repairs/{repair}/instances").json()["items"]
+        assert [it["state"] for it in outcomes] == ["succeeded", "skipped"]
+
+
+@pytest.mark.parametrize(
+    ("action", "wanted", "status"),
+    [
+        ("cancel", {"process": "process", "state": "active"}, 200),
+        ("cancel", {"process": "process", "element": "pay"}, 503),
+        ("retry", {"process": "process"}, 503),
+    ],
+)
+def test_a_view_that_lags_cancels_by_what_cannot_have_changed_since(action, wanted, status):
+    scenario = ViewScenario(b.process(b.start(), PAY))
+    scenario.start()
+    scenario.lag_ms = 600_000
+    assert (
+        scenario.request("repairs", method="POST", body={"action": {"type": action}, "filter": wanted}).status == status
+    )
+
+
+@pytest.mark.parametrize("hold", ["paused", "stopped"])
+def test_a_timer_that_is_held_is_not_called_overdue(hold):
+    scenario = ViewScenario(b.process(b.start(), b.catch("pause", b.timer("PT1S"))))
+    key = scenario.start()
+    scenario.engine.state.now += 600_000
+    assert scenario.stalls() == [("overdue_timer", "pause", 1)]
+
+    setattr(scenario.view.follower.progress, hold, ["process" if hold == "paused" else key])
+    scenario.engine.state.now += 600_000
+
+    assert scenario.stalls() == ([("paused_process", "process", 1)] if hold == "paused" else [])
