@@ -1,6 +1,6 @@
 """Stops an instance tree that has used up a budget, so that one model cannot take the cluster.
 
-The tree's root gets one incident. Its steps, timers and jobs then wait, and continue when that is resolved. This
+The tree's root gets one incident. Its jobs, timers and remaining steps then wait until that is resolved. This
 module has the budget of bytes, and `core.chains` that of steps.
 """
 
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.state import State
 
+# Results that workers still deliver may take a stopped tree this far beyond its budget.
+_TOLERANCE = 1.25
+
 
 class StepHeld(Exception):
     """A step has changed nothing, and must be postponed."""
@@ -27,6 +30,7 @@ class Budgets:
 
     Attributes:
         allowed_bytes: for the trees that may exceed `instance_bytes`, by their keys.
+        just_stopped: the trees that the present run of steps has stopped.
     """
 
     def __init__(
@@ -34,6 +38,7 @@ class Budgets:
     ) -> None:
         self.room = Room()
         self.allowed_bytes: dict[int, int] = {}
+        self.just_stopped: set[int] = set()
         self._state = state
         self._raise_incident = raise_incident
         self.read_limits()
@@ -55,10 +60,10 @@ class Budgets:
         """Return whether an instance must wait. Stop its tree if that would be too large with these bytes."""
         root = instance.root
         allowed = max(self.allowed_bytes.get(root.key, 0), self.instance_bytes)
-        if root.tree_size + growth > allowed and not self._state.is_held(instance):
+        if root.tree_size + growth > allowed and root.key not in self._state.stopped:
             advice = "Look for large variables that are copied to each item or called process."
             self.stop(instance, f"needs more than {allowed // MEGABYTE:,} MB of memory", advice)
-        return self._state.is_held(instance)
+        return root.key in self.just_stopped or root.tree_size + growth > _TOLERANCE * allowed
 
     def require_growth(self, instance: ElementInstance, size: int) -> None:
         """Raise `StepHeld` unless a step may add this many bytes."""
@@ -73,6 +78,7 @@ class Budgets:
             f"An instance of {root.element.id!r} {excess}.\nIt was stopped near {place}. {advice} "
             "Cancel it, or resolve this incident to allow as much again."
         )
+        self.just_stopped.add(root.key)
         self._raise_incident(root, IncidentReason.LIMIT, message, Step.CONTINUE, root.key)
 
     def renew(self, root: ElementInstance) -> None:

@@ -31,7 +31,7 @@ from flowplane_engine.core.limits import BYTES_FOR_EACH_RECEIVER, MAX_VISIBLE_BY
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
-from flowplane_engine.core.room import MEGABYTE
+from flowplane_engine.core.room import BYTES_OF_NEW_WORK, MEGABYTE
 from flowplane_engine.core.timers import first_schedule, next_due
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import as_text
@@ -178,13 +178,12 @@ class EventCatcher:
         if excess := find_excess(variables, len(subscriptions)):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
         if room.refusal:
-            states = self._state, *room.list_others()
-            waiting = sum(
-                not _is_start(it) for state in states for it in state.signal_subscriptions.get(name, {}).values()
-            )
-            if not waiting:
+            receivers = self._list_everywhere(name)
+            if all(map(_is_start, receivers)):
                 room.check_new_work()
-            room.check_growth(waiting * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0))
+            adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
+            size = len(receivers) * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0)
+            room.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
         self._send_signal(subscriptions, DeliverSignal(name, variables))
 
     def throw_signal(self, instance: ElementInstance, name: str) -> None:
@@ -197,7 +196,12 @@ class EventCatcher:
         subscriptions = self._list_subscriptions(name)
         if excess := find_excess(instance.variables, len(subscriptions)):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
-        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, sum(map(_is_start, subscriptions))))
+        starts = sum(map(_is_start, self._list_everywhere(name)))
+        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts))
+
+    def _list_everywhere(self, name: str) -> list[SignalSubscription]:
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return [it for state in states for it in state.signal_subscriptions.get(name, {}).values()]
 
     def _list_subscriptions(self, name: str) -> list[SignalSubscription]:
         return list(self._state.signal_subscriptions.get(name, {}).values())

@@ -30,6 +30,10 @@ _STEPS_OF_A_START: Final = 20
 _STEPS_OF_A_REPETITION: Final = 200
 # Names may be computed, and never repeat.
 _MAX_CAUSES: Final = 16
+# The least memory of an instance.
+_BYTES_OF_A_START: Final = 600
+# A tree may be busy all the time because new causes keep coming. Each takes this share of the budget off its count.
+_CREDIT_OF_A_CAUSE: Final = 0.02
 _MAX_NAME_LENGTH: Final = 200
 _MAX_RECEIVED_CHAINS: Final = 1000
 
@@ -40,6 +44,7 @@ class _Signals:
 
     chain: int
     is_received: bool = False
+    started_bytes: int = 0
     repetitions: Iterator[int] = field(default_factory=lambda: itertools.count(1))
     causes: dict[int, tuple[str, ...]] = field(default_factory=dict)
 
@@ -52,6 +57,7 @@ class _Count:
     items: int = 0
     signals: _Signals | None = None
     until: int = 0
+    own_steps: int = 0
 
 
 class Chains:
@@ -68,6 +74,7 @@ class Chains:
         self._counts: OrderedDict[int, _Count] = OrderedDict()
         self._received: OrderedDict[int, Iterator[int]] = OrderedDict()
         self._resumed: ElementInstance | None = None
+        self._has_thrown = False
         self._put_off: dict[int, int] = {}
 
     def resume(self, instance: ElementInstance, due: int) -> None:
@@ -87,16 +94,21 @@ class Chains:
 
     def end_run(self, steps: int) -> None:
         """Pass the count on to the trees that continue, and stop the one that has gone on for too long."""
-        count, resumed, put_off = self._count(), self._resumed, self._put_off
-        self.current, self._resumed, self._put_off = None, None, {}
+        count, resumed, put_off, has_thrown = self._count(), self._resumed, self._put_off, self._has_thrown
+        self.current, self._resumed, self._put_off, self._has_thrown = None, None, {}, False
         if not put_off:
             return
+        credit = 0 if resumed or count.signals else int(_CREDIT_OF_A_CAUSE * self._budgets.limits.chain_steps)
         count.steps += steps
+        count.own_steps += steps
         for key, due in put_off.items():
-            own = self._counts[key] = self._counts.pop(key) if key in self._counts else replace(count, until=0)
-            own.steps, own.items = max(own.steps, count.steps), max(own.items, count.items)
-            own.signals, own.until = own.signals or count.signals, max(own.until, due)
-        if resumed is not None and count.steps > self._find_budget(count) and resumed.root.key in self._state.instances:
+            own = self._counts.pop(key) if key in self._counts else replace(count, until=0, own_steps=0)
+            own.steps, own.own_steps = max(own.steps - credit, count.steps), max(own.own_steps - credit, 0)
+            own.items, own.until = max(own.items, count.items), max(own.until, due)
+            own.signals, self._counts[key] = own.signals or count.signals, own
+        # A tree is to blame for the steps of others only if it passes the chain on.
+        done = count.steps if has_thrown else count.own_steps
+        if resumed is not None and done > self._find_budget(count) and resumed.root.key in self._state.instances:
             excess = f"has done more than {self._find_budget(count):,} steps without waiting for anything"
             self._budgets.stop(resumed, excess, "Look for a loop that never ends.")
 
@@ -121,19 +133,29 @@ class Chains:
     # Signals ----------------------------------------------------------------------------------------------------------
 
     def throw(self, instance: ElementInstance, name: str, starts: int) -> DeliverSignal:
-        """Count a signal that starts this many instances here, and return it. Raises `StepHeld`."""
+        """Count a signal that starts this many instances, and return it. Raises `StepHeld`."""
         count = self._count()
         signals = count.signals = count.signals or _Signals(instance.key)
         causes, cause = signals.causes.get(instance.root.key, ()), name[:_MAX_NAME_LENGTH]
         if cause not in causes and len(causes) < _MAX_CAUSES:
             causes += (cause,)
             count.steps += starts * _STEPS_OF_A_START
+        elif self._state.is_held(instance):
+            raise StepHeld
         elif starts or signals.is_received:
             repeated = next(signals.repetitions) * max(starts, 1) * _STEPS_OF_A_REPETITION
             if count.steps + repeated > self._find_budget(count):
                 excess = f"keeps throwing the signal {cause!r}, which leads to itself without waiting for anything"
                 self._budgets.stop(instance, excess, "Look for processes that start or wake each other.")
                 raise StepHeld
+        if starts and signals.started_bytes > self._budgets.instance_bytes:
+            excess = (
+                f"starts instances of more than {self._budgets.limits.instance_megabytes:,} MB by the signal {cause!r}"
+            )
+            self._budgets.stop(instance, excess, "Look for a loop around it, or give it fewer variables.")
+            raise StepHeld
+        signals.started_bytes += starts * (_BYTES_OF_A_START + len(instance.document))
+        self._has_thrown = True
         return DeliverSignal(name, instance.variables, signals.chain, count.steps, causes)
 
     def receive(self, signal: DeliverSignal) -> None:

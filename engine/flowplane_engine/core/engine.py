@@ -254,7 +254,7 @@ class Engine:
         return deployed
 
     def pause_process(self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True) -> None:
-        """Make all versions of a process stand still, or continue."""
+        """Hold the jobs, timers and postponed steps of a process in all versions, or release them."""
         self._deployments.find_process(process_id, -1, 0)
         paused = self.state.paused | {process_id} if is_paused else self.state.paused - {process_id}
         change_controls(self._tokens, replace(self.state.controls, paused=tuple(sorted(paused))), max_format)

@@ -103,7 +103,8 @@ class Execution:
         steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
-        budgets, stopped, paused = tokens.budgets, self._state.stopped, self._state.paused
+        budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
+        stopped.clear()
         while True:
             while steps or unchecked:
                 if unchecked:
@@ -117,7 +118,7 @@ class Execution:
                     self._postpone(instance, step)
                     tokens.chains.put_off(instance, self._state.now + PAUSE_MS)
                     continue
-                may_be_held = stopped or paused or (instance.top or instance).tree_size > budgets.instance_bytes
+                may_be_held = stopped or (instance.top or instance).tree_size > budgets.instance_bytes
                 if may_be_held and budgets.holds(instance):
                     self._postpone(instance, step)
                     continue
@@ -138,7 +139,7 @@ class Execution:
         done = 0
         for subscription in self._conditions.take_unchecked():
             done += 1
-            if done > steps_left or self._effort > last_effort or self._state.is_held(subscription.owner):
+            if done > steps_left or self._effort > last_effort:
                 self._conditions.postpone(subscription)
             else:
                 self._conditions.check(subscription)

@@ -91,6 +91,7 @@ class ElementInstance:
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.tracing`.
         child_index: what `group_children` has found among many.
+        open_joins: for a gateway and a flow, the keys of instances that `core.joins` has found without its token.
     """
 
     __slots__ = (
@@ -117,6 +118,7 @@ class ElementInstance:
     kept = _RareField(NO_INSTANCES)
     correlation_key = _RareField("")
     traceparent = _RareField("")
+    open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
     child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
@@ -380,6 +382,11 @@ class SignalSubscription(_Wait):
         """See `_Wait`."""
         return _WAIT_BYTES + len(self.name)
 
+    @property
+    def is_once(self) -> bool:
+        """Whether the first signal ends the wait."""
+        return self.element is self.owner.element or self.element.is_interrupting
+
 
 class ConditionSubscription(_Wait):
     """Waits for the condition of `element`. It is `due` while a check is postponed."""
@@ -424,7 +431,7 @@ class Incident(_Wait):
 
     @property
     def stops_tree(self) -> bool:
-        """Whether nothing in its owner moves until it is resolved."""
+        """Whether it holds everything in its owner (`State.is_held`)."""
         return self.wait_key == self.owner.key
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
@@ -46,7 +47,16 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     joins = scope.group_children().get(flow.target)
     if not joins or not lacks_token(next(reversed(joins.values()))):
         return None
-    return next(filter(lacks_token, joins.values()))
+    if lacks_token(oldest := next(iter(joins.values()))):
+        return oldest
+    # With three flows, thousands of instances may have this token and wait for another.
+    found = scope.open_joins = scope.open_joins or {}
+    keys = found.setdefault((flow.target, flow.index), [])
+    while keys and not (keys[-1] in joins and lacks_token(joins[keys[-1]])):
+        keys.pop()
+    if not keys:
+        keys += (join.key for join in takewhile(lacks_token, reversed(joins.values())))
+    return joins[keys[-1]]
 
 
 def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:

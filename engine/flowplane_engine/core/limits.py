@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.budgets import StepHeld
-from flowplane_engine.core.documents import measure_growth, merge, split
+from flowplane_engine.core.documents import NO_VARIABLES, measure_growth, merge, split
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import MEGABYTE
@@ -89,7 +89,7 @@ def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) ->
     """
     if not has_room(instance, variables):
         raise CannotContinue(IncidentReason.LIMIT, _describe_lack_of_room(instance))
-    if not tokens.budgets.room.allows(len(variables)):
+    if not tokens.budgets.room.allows(len(variables) - len(NO_VARIABLES)):
         raise StepHeld
 
 

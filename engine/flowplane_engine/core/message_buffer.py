@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 # The memory that a message and its index entries take, besides its texts.
-_MESSAGE_BYTES: Final = 700
+MESSAGE_BYTES: Final = 700
 
 
 class Message:
@@ -43,7 +43,7 @@ class Message:
     @property
     def size(self) -> int:
         """Roughly the bytes of memory that it takes."""
-        return _MESSAGE_BYTES + len(self.variables) + len(self.name) + len(self.correlation_key) + len(self.message_id)
+        return MESSAGE_BYTES + len(self.variables) + len(self.name) + len(self.correlation_key) + len(self.message_id)
 
 
 class MessageBuffer(dict[int, Message]):

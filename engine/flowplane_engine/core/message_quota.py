@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.documents import NO_VARIABLES
+from flowplane_engine.core.message_buffer import MESSAGE_BYTES
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.room import MEGABYTE
+from flowplane_engine.core.room import BYTES_OF_NEW_WORK, MEGABYTE
 
 if TYPE_CHECKING:
     from flowplane_engine.core.tokens import Tokens
@@ -20,7 +22,12 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
     """Raise `CommandRejected` if there is no room. A message that an instance waits for helps it to end."""
     state, room, (name, correlation_key) = tokens.state, tokens.budgets.room, topic
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
-        room.check_growth(len(variables))
+        if room.max_growth is not None:
+            local, remote = state.message_subscriptions.by_process(topic), state.remote_subscriptions.by_process(topic)
+            ends_wait = any(next(iter(it.values())).is_once for it in local.values())
+            ends_wait |= any(next(iter(it.values())).is_once for it in remote.values())
+            size = len(variables) - len(NO_VARIABLES) + is_kept * MESSAGE_BYTES
+            room.check_growth(size if ends_wait else size + BYTES_OF_NEW_WORK)
         return
     room.check_new_work()
     if not is_kept or any((it, correlation_key) not in state.locked_keys for it in state.message_starts.get(name, ())):

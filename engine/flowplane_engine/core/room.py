@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state import State
 
 MEGABYTE: Final = 1024 * 1024
+# What a further token or instance counts while memory is full. Unlike the end of a wait, those can come for ever.
+BYTES_OF_NEW_WORK: Final = 4096
 # A loop uses these up in about a quarter of a minute.
 _DEFAULT_STEPS: Final = 1_000_000
 # A multi-instance task with 50,000 items fits, also on the smallest size.
@@ -63,7 +65,7 @@ class Room:
     def check_growth(self, size: int) -> None:
         """Raise `CommandRejected` unless a client may add this many bytes to running work."""
         if not self.allows(size):
-            reason = f"The node's memory is full, and has no room for {size:,} more bytes of variables."
+            reason = f"The node's memory is full, and has no room for {size:,} more bytes."
             raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Try again when instances have ended.")
 
     def check_new_work(self) -> None:

@@ -282,8 +282,9 @@ class State:
             del self.locked_keys[instance.element.process.id, instance.correlation_key]
             self.locked_keys[element.process.id, instance.correlation_key] = instance.key
         instance.element, instance.child_index = element, None
+        instance.open_joins = None
         if self.paused:
-            self._update_holds([instance])
+            self._update_holds([instance] if instance.top else instance.walk())
 
     # What instances wait for ----------------------------------------------------------------------------------------
 
@@ -450,13 +451,19 @@ class State:
     # What stands still ------------------------------------------------------------------------------------------------
 
     def is_held(self, instance: ElementInstance) -> bool:
-        """Return whether an instance's steps, timers and jobs must wait."""
-        return (instance.top or instance).key in self.stopped or instance.element.process.id in self.paused
+        """Return whether an instance's jobs, timers and postponed steps must wait.
+
+        A result or event still moves it to its next wait. Otherwise a later one would overwrite its variables.
+        """
+        root, paused = instance.top or instance, self.paused
+        return root.key in self.stopped or root.element.id in paused or instance.element.process.id in paused
 
     def _change_controls(self, event: e.ControlsChanged) -> None:
-        changed = self.paused.symmetric_difference(event.controls.paused)
+        ids = self.paused.symmetric_difference(event.controls.paused)
         self.controls, self.paused = event.controls, frozenset(event.controls.paused)
-        self._update_holds(it for it in self.instances.values() if it.element.process.id in changed)
+        self._update_holds(
+            it for it in self.instances.values() if it.element.process.id in ids or it.root.element.id in ids
+        )
 
     def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
         for instance in instances:

@@ -75,7 +75,7 @@ class RoutedJobCalls:
                     jobs = await self._take_reserved(reservation, poll, count)
                     with self._releasing_unsent(jobs):
                         while jobs:
-                            watch.note_sent(jobs[0].key, jobs[0].deadline, jobs[0].retries)
+                            watch.note_sent(jobs[0].key, jobs[0].deadline)
                             yield jobs[0]
                             del jobs[0]
         raise Unavailable("The node is stopping, or cannot reach its cluster. Open the stream again.")

@@ -20,8 +20,8 @@ _CHECK_SECONDS: Final = 0.2
 _MEGABYTE: Final = 1024 * 1024
 # While memory is full, running instances may still grow into this much.
 _RESERVE_BYTES: Final = 16 * _MEGABYTE
-# A worker's small result always fits, or no instance could finish.
-_MIN_GROWTH_BYTES: Final = 1024
+# Small results and messages fit for as long again, because they let instances finish.
+_MIN_GROWTH_BYTES: Final = 2048
 # The log server and the view.
 _OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
 # Requests that are being read, and batches or blocks that are being written.
@@ -81,7 +81,8 @@ class Capacity:
     @property
     def max_growth(self) -> int:
         """How many bytes one step may add while memory is full. It shrinks as the reserve is used up."""
-        return max(int(self._full_bytes + _RESERVE_BYTES - self.memory_bytes) // 8, _MIN_GROWTH_BYTES)
+        left = int(self._full_bytes + _RESERVE_BYTES - self.memory_bytes)
+        return max(left // 8, _MIN_GROWTH_BYTES) if left > -_RESERVE_BYTES else 0
 
     @property
     def is_forked(self) -> bool:

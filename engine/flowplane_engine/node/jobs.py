@@ -259,7 +259,7 @@ class JobDispatcher:
                     waiter.pending_jobs += 1
                     waiter.pending_bytes += size
                     if waiter.watch is not None:
-                        waiter.watch.note_sent(job.key, job.deadline, job.retries)
+                        waiter.watch.note_sent(job.key, job.deadline)
             if is_full or len(jobs) < count:
                 break
         if handed:

@@ -7,7 +7,8 @@ does not say which worker sends it, so this looks at the jobs just before their 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, NamedTuple
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.instances import Job
 
@@ -24,10 +25,13 @@ _FIRST_PAUSE_MS: Final = 1000
 _MAX_PAUSE_MS: Final = 8000
 
 
-class _SentJob(NamedTuple):
+@dataclass(slots=True)
+class _SentJob:
+    """`row` is known from the first check on. After the job's end, it still tells who had the job."""
+
     key: int
     deadline: int
-    retries: int
+    row: Job | None = None
 
 
 class StreamWatch:
@@ -52,13 +56,13 @@ class StreamWatch:
         self._pause_ms = self._marked_at = 0
         self._marked: list[int] = []
 
-    def note_sent(self, key: int, deadline: int, retries: int) -> None:
+    def note_sent(self, key: int, deadline: int) -> None:
         """Note a job that the stream gets."""
         if self._pause_ms:
             self.room, self._pause_ms = 0, min(2 * self._pause_ms, _MAX_PAUSE_MS)
         # With less time, the check would come before any worker could answer.
         if self._timer is not None or deadline - self._read_ms() >= 2 * _MARGIN_MS:
-            self._sent.append(_SentJob(key, deadline, retries))
+            self._sent.append(_SentJob(key, deadline))
             # Workers begin with the oldest jobs, but may hang at some of them.
             del self._sent[_MAX_WATCHED // 2 : -_MAX_WATCHED // 2]
             if self._timer is None:
@@ -78,8 +82,6 @@ class StreamWatch:
             self._sent, self._marked, self._timer, self._pause_ms, self._marked_at = [], [], None, 0, 0
             self.room = self._full_room
         else:
-            # What happens to the others may be another worker's doing.
-            self._sent = [it for it in self._sent if it.deadline > now + _SILENT_CHECK_MS + _MARGIN_MS]
             self._pause_ms = self._pause_ms or _FIRST_PAUSE_MS
             if not 0 <= now - self._marked_at < self._pause_ms:
                 queues = [jobs for state in self._list_states() if (jobs := state.ready_jobs.get(self._type))]
@@ -91,10 +93,12 @@ class StreamWatch:
 
     def _is_answered(self, sent: _SentJob) -> bool:
         job = self._find(sent.key)
-        if job is None or job.retries != sent.retries:
-            return True
-        # It has failed, or has got more time.
-        return job.due != sent.deadline and self._read_ms() < sent.deadline
+        if job is None:
+            # A late completion counts too, unless another worker had the job by then.
+            return sent.row is None or sent.row.due in (0, sent.deadline)
+        # It has failed, or has got more time. A follower may not show a trial's activation yet.
+        is_known, sent.row = sent.row is not None or not self._pause_ms, job
+        return is_known and job.due != sent.deadline and self._read_ms() < sent.deadline
 
     def _find(self, key: int) -> Job | None:
         return next((job for it in self._list_states() if isinstance(job := it.waits.get(key), Job)), None)

@@ -128,17 +128,18 @@ def variables_of_an_instance(count):
 
 
 def meet_at(gateway, count):
-    engine, key = start_with_items(0, b.parallel("fork"), PAY, gateway, ["fork", b.service_task("ship"), gateway.id])
+    branches = (["fork", b.service_task(name), gateway.id] for name in ("pack", "ship"))
+    engine, key = start_with_items(0, b.parallel("fork"), PAY, gateway, *branches)
     engine.modify_instance(key, Modification([Activation("fork")] * count))
-    finish(engine, "pay", "ship")
+    finish(engine, "pay", "pack", "ship")
 
 
-@case(400)
+@case(300)
 def tokens_at_a_parallel_join(count):
     meet_at(b.parallel("join"), count)
 
 
-@case(400)
+@case(300)
 def tokens_at_an_inclusive_join(count):
     meet_at(b.inclusive("join"), count)
 

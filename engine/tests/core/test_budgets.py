@@ -248,3 +248,32 @@ def test_a_state_shares_no_large_value_that_a_restart_would_multiply():
         return len({id(value) for value in values if len(value) >= 500})
 
     assert count_values(scenario.engine.state) == count_values(Engine.restore(scenario.engine.snapshot()).state) == 4
+
+
+def test_the_instances_that_a_loop_starts_count_against_its_bytes():
+    started = b.process(b.start(event=b.signal("go")), PAY, process_id="started")
+    scenario = limited(started, forever(b.throw("go", b.signal("go"), inputs={"copy": "=items"})), megabytes=1)
+    scenario.start(LARGE)
+    run_until_idle(scenario)
+    assert "starts instances of more than 1 MB" in scenario.problems()[0]
+    assert len(scenario.jobs()) == 21
+
+
+def test_the_instances_that_a_runaway_starts_get_no_incident():
+    pauses = (b.catch(name, b.timer("PT0S")) for name in ("first", "second"))
+    started = b.process(b.start(event=b.signal("go")), *pauses, process_id="started")
+    scenario = limited(started, forever(b.throw("go", b.signal("go"))))
+    key = scenario.start()
+    run_until_idle(scenario)
+    assert [it.owner.key for it in scenario.incidents()] == [key]
+
+
+def test_a_tree_that_workers_keep_busy_is_not_stopped():
+    pauses = [b.catch(name, b.timer("PT0.01S")) for name in ("first", "second")]
+    inner = forever(PAY, pauses[0], b.task("each", loop=b.loop("=for i in 1..30 return i")), pauses[1], process_id="in")
+    scenario = limited(inner, b.process(b.start(), b.call("call", "in", loop=b.loop("=[1, 2, 3]"))))
+    scenario.start()
+    for _ in range(200):
+        scenario.complete("pay")
+        scenario.wait(0.01)
+    assert not scenario.incidents()

@@ -83,3 +83,17 @@ def test_while_memory_is_full_running_work_cannot_grow_but_goes_on_afterwards():
     scenario.wait(1)
 
     assert scenario.jobs() == ["ship"]
+
+
+def test_while_memory_is_full_an_event_that_could_come_for_ever_is_refused():
+    events = {"m": b.message("news", "=order"), "s": b.signal("news")}
+    listeners = ([b.boundary(name, "await", event, interrupting=False)] for name, event in events.items())
+    scenario = Scenario(b.process(b.start(), AWAIT, *listeners))
+    scenario.start({"order": "o-1"})
+    scenario.engine.take_over(Room(refusal="Full.", max_growth=2048))
+    with pytest.raises(CommandRejected, match="memory is full"):
+        scenario.publish("news", "o-1")
+    with pytest.raises(CommandRejected, match="memory is full"):
+        scenario.signal("news")
+    scenario.publish("paid", "o-1", ttl=60)
+    assert not scenario.active()

@@ -1,5 +1,6 @@
 """A worker that keeps its stream open and answers nothing does not keep jobs from the others."""
 
+import time
 from contextlib import suppress
 
 import grpc
@@ -31,3 +32,18 @@ def test_a_stream_whose_jobs_time_out_gets_only_trials_until_it_completes_one(tm
             with suppress(grpc.RpcError):
                 node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
         stream.cancel()
+
+
+def test_a_slow_worker_keeps_getting_jobs_because_its_late_completions_count(node):
+    node.deploy()
+    stream = node.gateway.StreamActivatedJobs(
+        pb.StreamActivatedJobsRequest(type="pay", worker="slow", timeout=300), timeout=60
+    )
+    # Trials alone would take minutes for these.
+    for _ in range(15):
+        key = node.create()
+        job = next(it for it in stream if it.processInstanceKey == key)
+        time.sleep(0.35)
+        node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+    stream.cancel()
+    assert not node.take_jobs()

@@ -14,8 +14,9 @@ if TYPE_CHECKING:
     from flowplane_engine.view.protocol import Progress
 
 _RUNS: Final = """
-SELECT 1 FROM ({}) LEFT JOIN instances i ON i.key = instance
-WHERE coalesce(i.root, i.key, 0) NOT IN (SELECT value FROM json_each(?))"""
+SELECT 1 FROM ({}) LEFT JOIN instances i ON i.key = instance LEFT JOIN instances top ON top.key = i.root
+WHERE coalesce(i.root, i.key, 0) NOT IN (SELECT value FROM json_each(?))
+    AND coalesce(top.process_id, '') NOT IN (SELECT value FROM json_each(?))"""
 
 
 class Holds:
@@ -35,8 +36,9 @@ class Holds:
             return False
         if stall.place.process_id in progress.paused:
             return True
-        query, values = _RUNS.format(held.select("instance")), (*held.values, json.dumps(progress.stopped))
-        return bool(progress.stopped) and not self._database.execute(query, values).fetchone()
+        holds = progress.stopped, progress.paused
+        query, values = _RUNS.format(held.select("instance")), (*held.values, *map(json.dumps, holds))
+        return any(holds) and not self._database.execute(query, values).fetchone()
 
     def _find_pauses(self) -> Iterator[Stall]:
         database = self._database
@@ -45,5 +47,5 @@ class Holds:
             if database.execute("SELECT 1 FROM definitions WHERE process_id = ?", (process_id,)).fetchone():
                 place = find_place(database, process_id, process_id)
                 tokens = Tokens("elements", "key", "started_at", f"step IN {place.step_list} AND ended_at IS NULL", ())
-                texts = "The process is paused", "Its instances, jobs and timers wait.", "Resume it when it may go on."
+                texts = "The process is paused", "Its jobs, timers and loops wait.", "Resume it when it may go on."
                 yield Stall(Reason.PAUSED_PROCESS, *texts, tokens.summarize(database)[0], since, "", place, tokens)
