@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from console.workflows.page import Json
-from provisioning.workflows.conditions import Condition
+from provisioning.workflows.conditions import VariableCondition
 
 # A mark of content.css and a word, by the kind of thing and its state in the view.
 STATES = {
@@ -82,7 +82,7 @@ def count_of(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('s') else 's'}"
 
 
-def describe_condition(condition: Condition) -> str:
+def describe_condition(condition: VariableCondition) -> str:
     """Say how a condition on a variable is read."""
     value = " or ".join(_TYPES.get(kind, "{}").format(condition.value) for kind in condition.types)
     return f"The variable “{condition.variable}{condition.members}” {_OPERATORS[condition.operator]} {value}".strip()

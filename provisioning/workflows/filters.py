@@ -8,7 +8,7 @@ from typing import Any
 from common.errors import InvalidRequest
 from provisioning.errors import NoView
 from provisioning.spec import FIRST_LIMITS_RELEASE, has_limits
-from provisioning.workflows.conditions import Condition, InvalidCondition, parse_condition
+from provisioning.workflows.conditions import InvalidCondition, VariableCondition, parse_condition
 
 _LATER_FILTERS = ("message", "key", "incident")
 _SAMPLES = 5
@@ -31,7 +31,7 @@ def check_filter(release: str, wanted: Mapping[str, Any]) -> None:
             )
 
 
-def read_conditions(wanted: Mapping[str, Any]) -> list[Condition]:
+def read_conditions(wanted: Mapping[str, Any]) -> list[VariableCondition]:
     """Return a filter's conditions on variables. Raises `InvalidRequest`."""
     given = wanted.get("variable", [])
     try:

@@ -37,7 +37,7 @@ class InvalidCondition(ValueError):
     """A text is not one clear condition. The message quotes it."""
 
 
-class Condition(NamedTuple):
+class VariableCondition(NamedTuple):
     """One test of one variable.
 
     Attributes:
@@ -59,7 +59,7 @@ class Condition(NamedTuple):
         return {"name": name, "operator": self.operator, "value": self.value, "types": list(self.types)}
 
 
-def parse_condition(text: str) -> Condition:
+def parse_condition(text: str) -> VariableCondition:
     """Return the condition that a text stands for. Raises `InvalidCondition`."""
     found = _CONDITION.fullmatch(text.strip()) if len(text) <= _MAX_LENGTH else None
     path = found and _PATH.fullmatch(found[1].strip())
@@ -69,16 +69,16 @@ def parse_condition(text: str) -> Condition:
             "The operators are =, !=, <, <=, >, >= and ~ (contains)."
         )
     if found[2] is None:
-        return Condition(path[1], path[2], "exists")
+        return VariableCondition(path[1], path[2], "exists")
     operator, value = found[2].replace("==", "="), found[3]
     if (quoted := _QUOTED.fullmatch(value)) and not {value[0], value[-1]} & set(quoted[1]):
-        return Condition(path[1], path[2], operator, quoted[1], ("text",))
+        return VariableCondition(path[1], path[2], operator, quoted[1], ("text",))
     if operator == "=" and not path[2] and _is_list_or_object(value):
-        return Condition(path[1], "", operator, value, ("json", "text"))
+        return VariableCondition(path[1], "", operator, value, ("json", "text"))
     types = _find_types(operator, value)
     if types == ("text",) and (doubt := _find_doubt(operator, value)):
         raise InvalidCondition(f"{text[:100]!r} {doubt} If the value is one text, put it in quotes.")
-    return Condition(path[1], path[2], operator, value, types)
+    return VariableCondition(path[1], path[2], operator, value, types)
 
 
 def _find_types(operator: str, value: str) -> tuple[str, ...]:

@@ -6,7 +6,7 @@ import json
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.view.api.conditions import Condition, InvalidCondition, parse_condition
+from flowplane_engine.view.api.conditions import InvalidCondition, VariableCondition, parse_condition
 from flowplane_engine.view.api.request import Refused
 from flowplane_engine.view.store.database import INDEXED_VALUE
 
@@ -20,7 +20,7 @@ FROM variables WHERE instance = ?2 AND +name = ?3
     AND CASE WHEN ?1 = '$' THEN 1 WHEN json_valid(value) THEN json_type(value, ?1) IS NOT NULL END LIMIT 5"""
 
 
-def read_condition(text: str) -> Condition:
+def read_condition(text: str) -> VariableCondition:
     """Return a filter's condition. Raises `Refused`."""
     try:
         return parse_condition(text)
@@ -28,7 +28,7 @@ def read_condition(text: str) -> Condition:
         raise Refused(str(error)) from None
 
 
-def read_values(database: sqlite3.Connection, instance: int, condition: Condition) -> list[str]:
+def read_values(database: sqlite3.Connection, instance: int, condition: VariableCondition) -> list[str]:
     """Return the start of the JSON that a condition tests in an instance's first scopes."""
     return [value for (value,) in database.execute(_VALUES, (_to_json_path(condition), instance, condition.variable))]
 
@@ -50,11 +50,11 @@ def compile_condition(text: str) -> tuple[str, list[Any]]:
     return f"name = ? AND EXISTS (SELECT 1 FROM ({member}) WHERE {test})", [name, json_path, json_path, *values]
 
 
-def _to_json_path(condition: Condition) -> str:
+def _to_json_path(condition: VariableCondition) -> str:
     return "$" + re.sub(r"\.([^.\[]+)", r'."\1"', condition.members)
 
 
-def _compile_test(condition: Condition) -> tuple[str, list[Any]]:
+def _compile_test(condition: VariableCondition) -> tuple[str, list[Any]]:
     operator, text = condition.operator, condition.value
     number = json.loads(text) if "number" in condition.types else None
     if isinstance(number, int) and abs(number) >= 2**63:
@@ -72,7 +72,7 @@ def _compile_test(condition: Condition) -> tuple[str, list[Any]]:
     return f"type IN ('integer', 'real') AND member {operator} ?", [number]
 
 
-def _list_json_forms(condition: Condition) -> list[str]:
+def _list_json_forms(condition: VariableCondition) -> list[str]:
     """Without quotes, 10482 finds the number and the text."""
     operand = condition.value
     if condition.types == ("text",):

@@ -256,7 +256,7 @@ class Reader(ABC):
     def _skip(self, partition: Partition, offset: int, reason: str, count: int = 1) -> None:
         tally = self.position.tally
         tally.skip(partition, offset, reason, count)
-        # Tombstones are normal in a compacted topic, and have nothing that could be lost.
+        # Records without a value are normal in a compacted topic, and have nothing that could be lost.
         if reason != NO_VALUE:
             earlier = self._find_skipping() or Skipping(self._now)
             count += earlier.count
