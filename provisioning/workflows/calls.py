@@ -135,7 +135,8 @@ def send(
         actor.require(Permission.VARIABLES_READ)
     failure = _error_of(response, is_change=is_change)
     restart = _explain_restart(cluster, f"the view's endpoint responded with {response.status}")
-    raise restart if restart and type(failure) is ViewUnreachable else failure
+    is_down = isinstance(failure, ViewUnreachable) and response.status != HTTPStatus.UNAUTHORIZED
+    raise restart if restart and is_down else failure
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:

@@ -5,6 +5,7 @@ from flowplane_engine.bpmn.problems import ModelError
 from flowplane_engine.core.files import read_models
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context
+from flowplane_engine.view.stalls.incident_advice import advise
 from tests.dmn.build import DISCOUNT, cell, decision, decisions, literal, table
 
 RULES = (["> 0", "1"], ["> 10", "2"], ["> 20", "2"])
@@ -42,6 +43,8 @@ def test_unique_and_any_name_the_rules_that_break_them():
 
     assert (run(unique, x=15), run(any_rule, x=25)) == (2, 2)
     assert "the rules 1, 2 match, but with the hit policy UNIQUE only one may" in run(unique, x=25)
+    assert f"Rule 2 matches if x is {RULES[2][0]}." in run(unique, x=25)
+    assert advise("evaluation", run(unique, x=25)).startswith("Fix the decision table")
     assert "their results must be equal" in run(differing, x=15)
 
 

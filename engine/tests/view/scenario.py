@@ -62,3 +62,12 @@ class ViewScenario(Scenario):
 
     def stalls(self):
         return [(it["reason"], it["element_id"] or it["subject"], it["count"]) for it in self.ask("stalls")["items"]]
+
+
+def run_for_a_while(scenario, count=30):
+    for _ in range(count):
+        scenario.start()
+        scenario.wait(2)
+        scenario.complete("pay")
+        scenario.wait(58)
+    scenario.see_worker("pay", seconds=count * 60)

@@ -1,11 +1,8 @@
 """A stall's sentences use what the view knows."""
 
 import pytest
-from flowplane_engine.view.stalls.incident_advice import advise
 from tests.bpmn.build import catch, end, message, process, service_task, start
-from tests.dmn.test_evaluation import RULES, decision, decisions, run, table
-from tests.view.scenario import ViewScenario
-from tests.view.test_stalls import run_for_a_while
+from tests.view.scenario import ViewScenario, run_for_a_while
 
 PAYMENT = process(start(), service_task("pay"), end())
 
@@ -46,9 +43,3 @@ def test_a_long_wait_names_the_jobs_last_failure():
     shop.do(shop.engine.fail_job, shop.take("pay")[0].key, 2, 3_600_000, "Bank is down")
     shop.wait(600)
     assert shop.ask("stalls")["items"][0]["advice"].endswith("failed with: Bank is down")
-
-
-def test_overlapping_rules_are_shown_and_blamed_on_the_table():
-    failure = run(decisions(decision("d", table(["x"], ["y"], *RULES[1:]))), x=25)
-    assert f"Rule 2 matches if x is {RULES[2][0]}." in failure
-    assert advise("evaluation", failure).startswith("Fix the decision table")

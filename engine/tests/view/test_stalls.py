@@ -7,19 +7,10 @@ from flowplane_engine.view.stalls.own_lag import find_own_lag
 from flowplane_engine.view.times import HOUR, MINUTE
 from tests.bpmn.build import catch, end, message, process, service_task, start, timer, user_task
 from tests.core.scenario import NOON
-from tests.view.scenario import ViewScenario
+from tests.view.scenario import ViewScenario, run_for_a_while
 
 PAYMENT = process(start(), service_task("pay"), end())
 USER_TASKS = "io.camunda.zeebe:userTask"
-
-
-def run_for_a_while(scenario, count=30):
-    for _ in range(count):
-        scenario.start()
-        scenario.wait(2)
-        scenario.complete("pay")
-        scenario.wait(58)
-    scenario.see_worker("pay", seconds=count * 60)
 
 
 @pytest.mark.product

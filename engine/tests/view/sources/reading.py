@@ -1,5 +1,6 @@
 """Creates sources in a running node, and records for them."""
 
+import asyncio
 import json
 
 from tests.cluster.client import wait_until
@@ -43,3 +44,11 @@ class SourceClient(ViewClient):
     def delete_all(self):
         for source in self.ask("sources")["items"]:
             result_of(self.request("DELETE", f"sources/{source['id']}"))
+
+
+def administer(kafka, method, argument):
+    async def call():
+        async with kafka.admin() as admin:
+            await getattr(admin, method)(argument)
+
+    asyncio.run(call())

@@ -21,17 +21,9 @@ from tests.rest.client import assert_refused, result_of
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 from tests.view.client import find_view
-from tests.view.sources.reading import event
+from tests.view.sources.reading import administer, event
 
 NOW = 1_800_000_000_000
-
-
-def administer(kafka, method, argument):
-    async def call():
-        async with kafka.admin() as admin:
-            await getattr(admin, method)(argument)
-
-    asyncio.run(call())
 
 
 def stored(client, source):

@@ -9,8 +9,7 @@ from flowplane_engine.view.times import DAY, HOUR
 from tests.cluster.client import wait_until
 from tests.node.process import suspend
 from tests.view.client import find_view
-from tests.view.sources.reading import event
-from tests.view.sources.test_events import administer
+from tests.view.sources.reading import administer, event
 
 PREFIX = b"\x00\x00\x00\x00\x07"
 KINDS = pytest.mark.parametrize("members", [{}, {"message": {"name": "paid"}}], ids=["events", "messages"])
