@@ -20,7 +20,7 @@ from opentelemetry.trace import Span, SpanKind
 from prometheus_client import Histogram, disable_created_metrics
 
 from common.tracing import mark_failed, traced
-from config.view_paths import is_private
+from config.view_paths import is_below_cluster, is_private
 
 REQUEST_ID_HEADER = "X-Request-Id"
 # The key in `request.META` under which the apps read the id.
@@ -70,11 +70,12 @@ class LineFormatter(logging.Formatter):
         """Render the record with its known context fields."""
         request = _request_of(record)
         is_redacted = is_private_var.get() or (request is not None and is_private(request.path))
+        hides_path = request is not None and is_below_cluster(request.path)
         fields = {
             "at": datetime.fromtimestamp(record.created, tz=UTC).isoformat(timespec="milliseconds"),
             "level": record.levelname.lower(),
             "logger": record.name,
-            "message": _private_message(record) if is_redacted else record.getMessage(),
+            "message": _private_message(record) if is_redacted or hides_path else record.getMessage(),
             "request_id": request_id_var.get() or (str(request.META.get(REQUEST_ID_KEY, "")) if request else ""),
         }
         extra = {name: str(getattr(record, name)) for name in _CONTEXT_FIELDS if hasattr(record, name)}

@@ -1,6 +1,7 @@
 """The paths below a cluster's `view/`, in the console and the REST API. They and their queries are workflow state.
 
-So is the query of the console's finder, into which people type the names of processes.
+So is any path below a cluster that no route has, and the query of the console's finder, into which people type the
+names of processes.
 """
 
 from __future__ import annotations
@@ -13,9 +14,12 @@ from django.conf import settings
 from django.http import HttpRequest, HttpResponseRedirect
 from django.http.response import HttpResponseBase
 from django.shortcuts import resolve_url
+from django.urls import is_valid_path
 
 # Not anchored, so that a path with a mistake at its start is kept private too.
 _VIEW = re.compile(r"/clusters/+([^/]*)/+view\b")
+# Also a misspelt word before a cluster's id, and an engine's own paths, which a client may send here by mistake.
+_BELOW_CLUSTER = re.compile(r"/clusters?/.|[0-9a-f]{4}-[0-9a-f]{12}.|/v2/|/view/", re.IGNORECASE | re.DOTALL)
 _FINDER = "/find"
 _RETURN_PAGE = "after-sign-in"
 _RETURN_COOKIE = "return_to"
@@ -28,9 +32,16 @@ def cluster_of(path: str) -> str | None:
     return found[1] if found else None
 
 
+def is_below_cluster(path: str) -> bool:
+    """Return whether a path leads, or was meant to lead, to something in a cluster."""
+    return _BELOW_CLUSTER.search(path) is not None
+
+
 def is_private(path: str) -> bool:
     """Return whether a request for this path may name workflow state."""
-    return path == _FINDER or cluster_of(path) is not None
+    if path == _FINDER or cluster_of(path) is not None:
+        return True
+    return is_below_cluster(path) and not is_valid_path(path)
 
 
 class ViewPathMiddleware:

@@ -71,6 +71,28 @@ def test_the_log_says_what_happened_but_quotes_nothing(client, log, method, addr
     assert (response["Cache-Control"], response["Referrer-Policy"]) == ("no-store", "strict-origin")
 
 
+@pytest.mark.parametrize(
+    "address",
+    [
+        "/clusters/{id}/processes/{name}",
+        "/clusters/{id}/View/{name}",
+        "/clusters/{id}/backups/{name}/",
+        "/clusters/{id}%20{name}",
+        "/Clusters/orders/{name}",
+        "/clustres/{id}/{name}",
+        "/api/v1/clusters/{id}/instances/{name}",
+        "/v2/process-definitions/{name}",
+        "/view/v1/processes/{name}",
+    ],
+)
+def test_an_unknown_path_below_a_cluster_is_not_logged(client, log, address):
+    response = client.get(address.format(id=uuid4(), name=SECRET))
+
+    assert "django.request: GET none 404" in log.getvalue()
+    assert SECRET not in log.getvalue()
+    assert response["Referrer-Policy"] == "strict-origin"
+
+
 def test_the_next_request_is_logged_in_full(client, log):
     client.get(f"{CLUSTER}/view/no")
     client.get("/no-such-page")
