@@ -87,7 +87,9 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.MEMBERS_READ: "List members and invitations.",
     Permission.CLUSTERS_READ: "Read clusters, operations, backups and env files. Changes to them need this scope too.",
     Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters.",
-    Permission.CLUSTERS_DELETE: "Delete clusters and backups, undo a deletion, and restore a backup in place.",
+    Permission.CLUSTERS_DELETE: (
+        "Delete clusters and backups, undo a deletion, restore in place, keep fewer backups, and turn off protection."
+    ),
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
     Permission.WORKFLOWS_READ: "Read a cluster's processes, instances, incidents and repairs, without variables.",

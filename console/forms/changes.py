@@ -21,7 +21,7 @@ class ClusterSettingsForm(forms.Form):
     is_protected = forms.BooleanField(
         label="Protect against deletion",
         required=False,
-        help_text="A protected cluster cannot be deleted until protection is turned off.",
+        help_text="A protected cluster cannot be deleted until an admin turns protection off.",
     )
     generation = forms.IntegerField(widget=forms.HiddenInput)
 

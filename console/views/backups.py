@@ -72,7 +72,7 @@ def cluster_back_up(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
 @require_POST
 @organization_page
 def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Save the schedule for backups and restore tests."""
+    """Save the schedule for backups and restore tests. One that deletes backups is confirmed first."""
     actor.require(Permission.CLUSTERS_WRITE)
     detail = selectors.cluster(actor, cluster_id)
     form = _schedule_form(detail, request)
@@ -82,7 +82,12 @@ def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        if call_service(form, change):
+        preview = call_service(form, partial(services.preview, change))
+        if preview and preview.backups_deleted and request.POST.get("backups_deleted") != str(preview.backups_deleted):
+            return render(
+                request, "console/schedule_confirm.html", {"cluster": detail, "form": form, "preview": preview}
+            )
+        if preview and call_service(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
         renew_generation(form, detail.row.spec_generation)

@@ -202,6 +202,8 @@ def preview(result: Preview) -> dict[str, Any]:
         "expected_seconds": round(result.expected_seconds, 1),
         "waits_for": result.waits_for,
         "interrupts_engine": result.interrupts_engine,
+        "warnings": list(result.warnings),
+        "backups_deleted": result.backups_deleted,
         "cost": _cost(result.cost) if result.cost else None,
     }
 

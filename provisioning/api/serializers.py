@@ -110,12 +110,12 @@ class ClusterChange(StrictSerializer):
 
     name = NameField(required=False, allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT, required=False)
-    is_protected = serializers.BooleanField(required=False)
+    is_protected = serializers.BooleanField(required=False, help_text="Turning it off needs `clusters:delete`.")
     backup_every_hours = _schedule_field(
         "backup_every_hours",
         "Hours between backups; 0 for manual only. A new schedule starts with an immediate backup.",
     )
-    backups_kept = _schedule_field("backups_kept", "The number of scheduled backups to keep.")
+    backups_kept = _schedule_field("backups_kept", "The scheduled backups to keep. Fewer need `clusters:delete`.")
     drill_every_days = _schedule_field(
         "drill_every_days", "Days between restore tests of the newest backup; 0 for manual only."
     )
@@ -487,6 +487,10 @@ class PreviewSchema(serializers.Serializer[Any]):
         allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
     )
     interrupts_engine = serializers.BooleanField()
+    warnings = serializers.ListField(
+        child=serializers.CharField(), help_text="What the change deletes, leaves unguarded, or does not bring back."
+    )
+    backups_deleted = serializers.IntegerField(help_text="How many existing backups it deletes, at once or later.")
     cost = CostSchema(allow_null=True, help_text="Null without prices, or if nothing that is charged would change.")
 
 

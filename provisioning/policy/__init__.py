@@ -29,7 +29,6 @@ from provisioning.policy.backups import (
     BackupUse,
     backup_refusal,
     is_backup_use_relevant,
-    permission_for_archive_days,
     permission_for_backup,
 )
 from provisioning.policy.changes import (
@@ -47,6 +46,7 @@ from provisioning.policy.operations import (
     is_control_relevant,
     permission_for_control,
 )
+from provisioning.policy.settings import destructive_settings
 from provisioning.policy.workflows import export_refusal, view_refusal
 
 __all__ = [
@@ -66,6 +66,7 @@ __all__ = [
     "can_undo",
     "change_refusal",
     "control_refusal",
+    "destructive_settings",
     "enforce",
     "export_refusal",
     "format_instant",
@@ -74,7 +75,6 @@ __all__ = [
     "is_control_relevant",
     "maintenance_refusal",
     "may_run_while_stalled",
-    "permission_for_archive_days",
     "permission_for_backup",
     "permission_for_change",
     "permission_for_control",

@@ -27,11 +27,6 @@ def permission_for_backup(use: BackupUse) -> Permission:
     return Permission.CLUSTERS_DELETE if use in (BackupUse.RESTORE, BackupUse.DELETE) else Permission.CLUSTERS_WRITE
 
 
-def permission_for_archive_days(*, current: int, requested: int) -> Permission:
-    """Return the permission to set a log archive's days. Fewer days delete restorable times, like deleting a backup."""
-    return permission_for_backup(BackupUse.DELETE) if requested < current else Permission.CLUSTERS_WRITE
-
-
 def backup_refusal(use: BackupUse, backup: BackupSituation) -> ControlPlaneError | None:
     """Return why the backup cannot be used like this now, or None."""
     if refusal := _excluded(use, backup):

@@ -12,11 +12,12 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning.enums import (
     OPEN_STATES,
+    BackupReason,
     BackupState,
     OperationKind,
     OperationState,
 )
-from provisioning.models import Backup, Operation
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.situation import BackupSituation
 from provisioning.spec import (
     is_managed,
@@ -95,3 +96,15 @@ def annotated_backups(actor: Actor) -> QuerySet[Backup]:
 def _backup_detail(row: Backup) -> BackupDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     return BackupDetail(row, annotated.drill_id, annotated.is_cancelled)
+
+
+def surplus_backups(row: Cluster, *, kept: int) -> set[UUID]:
+    """Return the scheduled backups beyond the newest `kept`.
+
+    The backup that most recently passed a restore test is always kept, because it is known to work. A former engine's
+    backups are neither counted nor removed.
+    """
+    completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
+    verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
+    scheduled = completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
+    return set(scheduled[kept:]) - set(verified)

@@ -5,15 +5,12 @@ from __future__ import annotations
 from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
 from provisioning.services.clusters import (
-    Preview,
     back_up_cluster,
     cancel_operation,
     create_cluster,
     delete_former_data,
     downgrade_cluster,
     force_operation,
-    preview,
-    preview_backup_deletion,
     request_deletion,
     resize_cluster,
     restore_backup,
@@ -31,6 +28,7 @@ from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
 from provisioning.services.former_engines import record_former_observation
 from provisioning.services.points_in_time import create_cluster_as_of, restore_to_time
+from provisioning.services.previews import Preview, preview, preview_backup_deletion
 from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation
 from provisioning.services.rollouts import commit_rollout
 from provisioning.services.stale_database import record_action

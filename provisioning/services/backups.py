@@ -14,7 +14,8 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.enums import BackupReason, BackupState, OrphanKind
-from provisioning.models import IS_MANAGED, IS_RESTORING, Backup, Cluster, Orphan
+from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
+from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage
 from provisioning.services.validation import next_backup_number
 from provisioning.spec import is_managed
@@ -40,18 +41,11 @@ def request_backup(row: Cluster, reason: BackupReason) -> Backup:
 
 
 def complete_pending(row: Cluster) -> None:
-    """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal.
-
-    The backup that most recently passed a restore test is always kept, because it is known to work. A former engine's
-    backups are neither counted nor removed.
-    """
+    """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal."""
     pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
     pending.update(state=BackupState.COMPLETED, finished_at=Now())
     store_usage.request_measurement(row.pk, has_archive=bool(row.archive_days))
-    completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
-    verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
-    scheduled = completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
-    surplus = set(scheduled[row.backups_kept :]) - set(verified)
+    surplus = surplus_backups(row, kept=row.backups_kept)
     Backup.objects.filter(pk__in=surplus).update(state=BackupState.REMOVING)
 
 

@@ -6,9 +6,7 @@ cluster.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextvars import ContextVar
-from dataclasses import dataclass
+from collections.abc import Sequence
 from typing import Any
 from uuid import UUID
 
@@ -31,27 +29,22 @@ from provisioning.enums import (
 from provisioning.errors import (
     StaleGeneration,
 )
-from provisioning.models import Backup, Cluster, Operation
+from provisioning.models import Cluster, Operation
 from provisioning.policy import Change, Control
 from provisioning.policy.sleep import voids_confirmation
-from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services import drills, former_validation, orphans
-from provisioning.services.backups import delete_backup, purge_backups, request_backup
+from provisioning.services.backups import purge_backups, request_backup
+from provisioning.services.cluster_settings import Schedule, validate_update
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
-from provisioning.services.release_changes import can_change_back, validate_release_change
+from provisioning.services.release_changes import validate_release_change
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.undo import (
-    DRILL_UNDO_TEXT,
     REVERTIBLE_KINDS,
-    describe_undo,
-    is_partly_reversible,
-    is_reversible,
     soft_delete_cluster,
     validate_rollback,
 )
 from provisioning.services.validation import (
     ChangeValidator,
-    Schedule,
     describe_time,
     now_of,
     simulate_creation,
@@ -64,117 +57,15 @@ from provisioning.services.validation import (
     validate_revoke_access,
     validate_suspend,
     validate_undo_deletion,
-    validate_update,
 )
 from provisioning.situation import Situation
 from provisioning.sleep_models import SleepCalendar
-from provisioning.spec import ClusterRequest, is_managed
+from provisioning.spec import ClusterRequest
 from provisioning.sql import insert
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.roles import Permission
-
-# Steps during which clients cannot reach the engine.
-INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE})
-
-_is_previewing = ContextVar("is_previewing", default=False)
-
-
-@dataclass(frozen=True, slots=True)
-class Preview:
-    """The result of a dry run.
-
-    Attributes:
-        is_partly_reversible: whether the log archive can bring back most of what an irreversible change replaces.
-        interrupts_engine: whether clients will be disconnected.
-        expected_seconds: the sum of the steps' typical durations.
-        how_to_undo: how the change can be undone and until when; "" if nothing would change.
-        waits_for: what would delay the steps.
-        cost: the cluster's month before and after, if there are prices and the change affects what is charged.
-    """
-
-    steps: Sequence[StepKind]
-    changes: Changes
-    is_reversible: bool
-    is_partly_reversible: bool = False
-    interrupts_engine: bool = False
-    expected_seconds: float = 0.0
-    how_to_undo: str = ""
-    waits_for: str = ""
-    cost: CostChange | None = None
-
-
-def is_previewing() -> bool:
-    """Return whether `preview` runs the current change, which must then write nothing outside the database."""
-    return _is_previewing.get()
-
-
-def _run_as_preview(change: Callable[..., Operation], arguments: dict[str, Any]) -> Operation:
-    token = _is_previewing.set(True)
-    try:
-        return change(**arguments)
-    finally:
-        _is_previewing.reset(token)
-
-
-def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
-    """Run a change in a transaction, roll it back, and describe its effect. Raises the same errors as the change."""
-    with transaction.atomic():
-        operation = _run_as_preview(change, arguments)
-        steps = [StepKind(step.kind) for step in operation.steps.all()]
-        is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
-        can_undo_release = can_change_back(operation.cluster)
-        footprint = load_footprint(operation.cluster_id)
-        transaction.set_rollback(True)
-    kind = OperationKind(operation.kind)
-    if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
-        if stored.state == operation.state:
-            # A no-op may return an earlier operation, whose steps do not belong in this preview.
-            return Preview((), {}, is_reversible=True)
-        state_change = {"state": [stored.state, operation.state]}
-        return Preview(
-            (),
-            state_change,
-            is_reversible=False,
-            how_to_undo="Request the operation again. Its partial results are deleted.",
-        )
-    if not steps and not operation.changes:
-        return Preview((), {}, is_reversible=True)
-    usual = read.paces_of(operation.organization_id)
-    paces = [usual[step] for step in steps]
-    is_archiving = operation.cluster.archive_days > 0
-    how_to_undo = describe_undo(
-        kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
-    )
-    return Preview(
-        steps=steps,
-        changes=_without_unsaved_backup(operation.changes),
-        is_reversible=is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release),
-        is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
-        interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
-        expected_seconds=sum(pace.median for pace in paces if pace),
-        how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
-        waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
-        cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),
-    )
-
-
-def _without_unsaved_backup(changes: Changes) -> Changes:
-    """Drop the id of a backup that the preview has pinned. The real change will pin another."""
-    backup_id = changes.get("data_source", (None, None))[1]
-    if "as_of" not in changes or backup_id is None or Backup.objects.filter(pk=backup_id).exists():
-        return changes
-    return {name: pair for name, pair in changes.items() if name != "data_source"}
-
-
-def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
-    """Preview a backup's deletion, which has no operation. Raises the same errors as `delete_backup`."""
-    with transaction.atomic():
-        backup = delete_backup(actor=actor, backup_id=backup_id)
-        transaction.set_rollback(True)
-    changes = {"backup": [backup.number, None]}
-    return Preview((), changes, is_reversible=False, how_to_undo="The backup’s data is permanently deleted.")
 
 
 @transaction.atomic
@@ -219,7 +110,7 @@ def update_cluster(
     Only turning point-in-time recovery on or off restarts the engine.
 
     Raises:
-        NotPermitted: `archive_days` is lower than before, and the actor may not delete backups.
+        NotPermitted: a setting deletes something or lifts a guard, and the actor may not delete.
     """
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
     validator = validate_update(actor, name, stage, is_protected, schedule, archive_days)

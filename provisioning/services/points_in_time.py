@@ -19,6 +19,7 @@ from provisioning.enums import BackupReason, BackupState
 from provisioning.errors import BackupNotUsable, OperationInProgress
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation, Release
 from provisioning.services import clusters
+from provisioning.services.previews import is_previewing
 from provisioning.spec import BackupRef, ClusterRequest
 from tenants.actor import Actor
 
@@ -68,7 +69,7 @@ def _pin_and_use(point: read.PointInTime, use: Callable[[UUID], Operation]) -> O
     def apply() -> Operation:
         return use(_create_backup(point, number).pk)
 
-    if clusters.is_previewing():
+    if is_previewing():
         return apply()
     with transaction.atomic():
         apply()

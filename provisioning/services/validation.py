@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, cast
 from uuid import UUID
@@ -73,15 +73,6 @@ SCHEDULE_BOUNDS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Schedule:
-    """A cluster's backup interval, retention count and restore test interval. None leaves a value unchanged."""
-
-    backup_every_hours: int | None = None
-    backups_kept: int | None = None
-    drill_every_days: int | None = None
-
-
 def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int | None = None) -> Cluster:
     """Validate a request and return the unsaved cluster. Locks the organization and region, so limits are exact."""
     actor.require(Permission.CLUSTERS_WRITE)
@@ -92,7 +83,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     row = Cluster(
         organization_id=actor.organization,
         name=clean_name(request.name),
-        stage=_parse_stage(request.stage),
+        stage=parse_stage(request.stage),
         region=region,
         size=size or _get_catalogue_row(Size, request.size, "plan_type", is_offered=True),
         channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
@@ -116,7 +107,7 @@ def _initial_archive_days(row: Cluster, requested: int | None) -> int:
     refusal = policy.archiving_refusal(row.release.pk, has_store=bool(settings.BACKUP_STORE), advice=advice)
     if requested is None:
         return policy.DEFAULT_ARCHIVE_DAYS if row.stage == Stage.PROD and refusal is None else 0
-    _require_bounds("archive_days", requested)
+    require_bounds("archive_days", requested)
     policy.enforce(refusal if requested else None)
     return requested
 
@@ -194,7 +185,7 @@ def _pluralize(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def _parse_stage(value: str) -> Stage:
+def parse_stage(value: str) -> Stage:
     try:
         return Stage(value)
     except ValueError as error:
@@ -259,66 +250,10 @@ def guess_release_state(region: Region, release: Release) -> ReleaseState:
     return ReleaseState.READY if known else ReleaseState.ABSENT
 
 
-def validate_update(
-    actor: Actor,
-    name: str | None,
-    stage: str | None,
-    is_protected: bool | None,
-    schedule: Schedule = Schedule(),
-    archive_days: int | None = None,
-) -> ChangeValidator:
-    """Return a validator for changing settings. None leaves a setting unchanged."""
-
-    def validate(row: Cluster) -> ValidatedChange:
-        fields: dict[str, Any] = _schedule_fields(row, schedule)
-        if name is not None and (cleaned := clean_name(name)) != row.name:
-            lock_organization(row.organization_id)
-            require_free_name(row.organization_id, cleaned)
-            fields["name"] = cleaned
-        if stage is not None and _parse_stage(stage) != row.stage:
-            fields["stage"] = _parse_stage(stage).value
-        if is_protected is not None:
-            fields["is_protected"] = is_protected
-        if archive_days is not None and archive_days != row.archive_days:
-            _require_bounds("archive_days", archive_days)
-            actor.require(policy.permission_for_archive_days(current=row.archive_days, requested=archive_days))
-            fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}
-            if not (archive_days and row.archive_days):
-                steps = _validate_archive_switch(row, archive_days)
-                return ValidatedChange(OperationKind.SET_ARCHIVE, fields, describe_changes(row, fields), steps)
-        return ValidatedChange(OperationKind.UPDATE, fields, describe_changes(row, fields), steps=())
-
-    return validate
-
-
-def _validate_archive_switch(row: Cluster, archive_days: int) -> tuple[StepKind, ...]:
-    """Return the steps that turn archiving on or off. Only the locked row shows that an update is such a change."""
-    policy.enforce(policy.change_refusal(policy.Change.SET_ARCHIVE, read.load_situation(row, now_of(row))))
-    before, previous = read.last_observed(row), row.archive_days
-    row.archive_days = archive_days
-    steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
-    row.archive_days = previous
-    return steps
-
-
-def _require_bounds(field: str, value: int) -> None:
+def require_bounds(field: str, value: int) -> None:
     low, high = SCHEDULE_BOUNDS[field]
     if not low <= value <= high:
         raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
-
-
-def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
-    """Return the fields for a new schedule. The first backup is due now, the first restore test after one interval."""
-    fields: dict[str, Any] = {}
-    for field, value in asdict(schedule).items():
-        if value is not None and value != getattr(row, field):
-            _require_bounds(field, value)
-            fields[field] = value
-    if "backup_every_hours" in fields:
-        fields["backup_due_at"] = now_of(row) if fields["backup_every_hours"] else None
-    if (days := fields.get("drill_every_days")) is not None:
-        fields["drill_due_at"] = now_of(row) + timedelta(days=days) if days else None
-    return fields
 
 
 def validate_suspend(row: Cluster) -> ValidatedChange:

@@ -19,6 +19,16 @@ def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskStat
     return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download[0]), default=(TaskState.DONE, ""))
 
 
+def with_view_warning(node_id: int, message: str) -> str:
+    """Add to a message about a node's lost data what the other nodes cannot replace."""
+    if node_id != VIEW_NODE:
+        return message
+    return (
+        f"{message} Only this node has the finished instances, outside events, monitors, webhooks, exports and Kafka "
+        "sources, which do not come back."
+    )
+
+
 def is_majority_damaged(size: DesiredSize, damaged_node_ids: Iterable[int]) -> bool:
     """Return whether most copies of the log are unreadable. Fewer are replaced from the others, without a backup."""
     return sum(node_id < size.replication_factor for node_id in damaged_node_ids) > size.replication_factor // 2

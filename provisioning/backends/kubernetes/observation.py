@@ -12,6 +12,7 @@ from provisioning.backends.engine.cluster import (
     choose_message,
     is_majority_damaged,
     least_advanced,
+    with_view_warning,
 )
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
 from provisioning.backends.kubernetes.kinds import Object, meta
@@ -230,7 +231,8 @@ class Observation:
             waiting = "" if pod.is_ready else "The engine is waiting for its readiness probe."
             return self._status(node_id).message or waiting
         if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
-            return "Its data is damaged. An operator can delete its claim and pod; it then copies from the other nodes."
+            advice = "An operator can delete its claim and pod; it then copies from the other nodes."
+            return with_view_warning(node_id, f"Its data is damaged. {advice}")
         message = pod.explain_wait()
         return self._add_warning(message) if message == STARTING_MESSAGE else message
 

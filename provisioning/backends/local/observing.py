@@ -10,6 +10,7 @@ from provisioning.backends.engine.cluster import (
     choose_message,
     is_majority_damaged,
     least_advanced,
+    with_view_warning,
 )
 from provisioning.backends.engine.node import (
     DAMAGE_MESSAGE,
@@ -163,4 +164,5 @@ def _observe_running(
 def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
     node = replace(state.node, healthy=False, digest="" if can_rejoin else state.node.digest)
-    return replace(state, node=node, healthy_partitions=0, waits_for=NODE_DATA_MISSING if can_rejoin else DATA_MISSING)
+    message = with_view_warning(node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
+    return replace(state, node=node, healthy_partitions=0, waits_for=message)

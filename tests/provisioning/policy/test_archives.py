@@ -5,8 +5,7 @@ from datetime import timedelta, timezone
 
 import pytest
 
-from provisioning.policy import TimeProblem, archive_refusal, format_instant, permission_for_archive_days, time_refusal
-from tenants.roles import Permission
+from provisioning.policy import TimeProblem, archive_refusal, format_instant, time_refusal
 from tests.provisioning.policy.situations import NOW, SITUATIONS, code_of, healthy
 
 HOUR = timedelta(hours=1)
@@ -43,17 +42,3 @@ def test_a_time_after_the_archive_says_how_to_extend_it(name, sentence):
 
 def test_an_instant_is_in_utc_and_keeps_its_milliseconds():
     assert format_instant(NOW.replace(microsecond=7000).astimezone(timezone(HOUR))) == "2030-01-02T03:04:00.007Z"
-
-
-@pytest.mark.parametrize(
-    ("current", "requested", "permission"),
-    [
-        (0, 7, Permission.CLUSTERS_WRITE),
-        (7, 7, Permission.CLUSTERS_WRITE),
-        (7, 8, Permission.CLUSTERS_WRITE),
-        (7, 6, Permission.CLUSTERS_DELETE),
-        (7, 0, Permission.CLUSTERS_DELETE),
-    ],
-)
-def test_only_fewer_days_need_the_permission_to_delete(current, requested, permission):
-    assert permission_for_archive_days(current=current, requested=requested) is permission

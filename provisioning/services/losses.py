@@ -1,0 +1,76 @@
+"""What a change deletes, leaves unguarded, or does not bring back. Previews show it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from provisioning import policy
+from provisioning.enums import BackupState, OperationKind, StepKind
+from provisioning.models import Backup, Cluster, Operation
+from provisioning.selectors.backups import surplus_backups
+from provisioning.services.validation import Changes
+from provisioning.spec import has_view
+
+_RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
+RESTORE_WARNINGS = (
+    "A restore deletes the history: finished instances do not come back, not even those from before the restored time.",
+    _RUNNING_INSTANCES,
+    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now. No backup has them, so they do "
+    "not come back if they were deleted or node 0 has lost its disk. Sources do not read their records again.",
+)
+COPY_WARNINGS = (
+    "A copy has none of the original’s finished instances, outside events, monitors, webhooks, exports and Kafka "
+    "sources. Set up what you need again before you delete the original.",
+    _RUNNING_INSTANCES,
+    "The copy has its own address, and starts without credentials, a backup schedule and alert mails.",
+)
+_DELETION_WARNING = (
+    "No backup has the cluster’s finished instances, outside events, monitors, webhooks, exports and Kafka sources. "
+    "They are lost once the deletion is final."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Losses:
+    """The sentences for a preview, and the number of existing backups that the change deletes."""
+
+    warnings: Sequence[str] = ()
+    backups: int = 0
+
+
+def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
+    """Return what an operation that has not begun would lose."""
+    row, changes = operation.cluster, operation.changes
+    if row.drill_of_id is not None:
+        return Losses()
+    match operation.kind:
+        case OperationKind.UPDATE | OperationKind.SET_ARCHIVE:
+            count = count_lost_backups(row, changes)
+            effects = policy.destructive_settings(changes, lost_backups=count).values()
+            return Losses((*effects, *_describe_backups(count, "as new ones complete")), count)
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
+            count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
+            return Losses(_describe_backups(count, "with the cluster"), count)
+        case OperationKind.DELETE if has_view(row.release_id):
+            return Losses((_DELETION_WARNING,))
+        case OperationKind.RESTORE_BACKUP if has_view(row.release_id) and row.is_rolling_out:
+            return Losses(RESTORE_WARNINGS)
+        case OperationKind.CREATE if row.data_source_id is not None:
+            return Losses(COPY_WARNINGS)
+        case _:
+            return Losses()
+
+
+def count_lost_backups(row: Cluster, changes: Changes) -> int:
+    """Return how many scheduled backups lie beyond the number, or the time, that a changed schedule keeps."""
+    kept_before, kept = changes.get("backups_kept", (row.backups_kept,) * 2)
+    hours_before, hours = changes.get("backup_every_hours", (row.backup_every_hours,) * 2)
+    if 0 < hours < hours_before:
+        # Seven hourly backups cover the time of none of seven daily ones.
+        kept = kept * hours // hours_before
+    return len(surplus_backups(row, kept=kept)) if kept < kept_before else 0
+
+
+def _describe_backups(count: int, when: str) -> tuple[str, ...]:
+    return (f"{count} {'backup is' if count == 1 else 'backups are'} permanently deleted {when}.",) if count else ()

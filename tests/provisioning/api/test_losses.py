@@ -1,0 +1,84 @@
+"""Who may change a setting that deletes or lifts a guard, and what previews say is lost."""
+
+import pytest
+from django.urls import reverse
+
+from provisioning.models import Backup, Cluster
+from tenants.db_time import database_now
+from tests.provisioning.api.conftest import CLUSTERS, cluster_body
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import create_backup, create_healthy, reloaded
+from tests.provisioning.rows import make_backup
+
+pytestmark = pytest.mark.django_db
+
+
+@pytest.fixture
+def cluster(alice, region):
+    """A protected production cluster with seven daily backups, of which the oldest was tested."""
+    cluster = create_healthy(alice, cluster_request(stage="prod"))
+    Cluster.objects.filter(pk=cluster.pk).update(is_protected=True, backup_every_hours=24)
+    for number in range(7):
+        tested = {} if number else {"verified_at": database_now(), "recovery_seconds": 1, "loss_seconds": 1}
+        make_backup(cluster, reason="scheduled", **tested)
+    return cluster
+
+
+def patch(client, cluster, query="", **body):
+    return client.patch(f"{CLUSTERS}/{cluster.pk}{query}", body, format="json")
+
+
+def test_a_setting_that_deletes_or_lifts_a_guard_needs_the_right_to_delete(bearer, api, alice, cluster):
+    writer, admin = bearer(alice, "clusters:read", "clusters:write"), api(alice)
+    for body, deleted in (
+        ({"backups_kept": 1}, 5),
+        ({"backup_every_hours": 1}, 6),
+        ({"backup_every_hours": 0}, 0),
+        ({"archive_days": 6}, 0),
+        ({"archive_days": 0}, 0),
+        ({"is_protected": False}, 0),
+        ({"stage": "dev"}, 0),
+    ):
+        refused = patch(writer, cluster, name="other", **body)
+        assert (refused.status_code, "clusters:delete" in refused.text) == (403, True), body
+        preview = patch(admin, cluster, "?dry_run=true", **body).json()
+        assert (preview["backups_deleted"], bool(preview["warnings"])) == (deleted, True), body
+        assert not (deleted and preview["reversible"])
+    assert reloaded(cluster).name == "orders"
+
+
+def test_a_developer_may_repeat_the_settings_and_keep_more(api, bob, cluster):
+    for body in (
+        {"backups_kept": 7, "is_protected": True, "stage": "prod", "archive_days": 8},
+        {"backup_every_hours": 12, "backups_kept": 14},
+    ):
+        assert patch(api(bob), cluster, **body).status_code == 202
+    assert patch(api(bob), cluster, backup_every_hours=13).json()["changes"] == {"backup_every_hours": [12, 13]}
+
+
+def test_the_console_confirms_the_number_of_backups_that_then_go(browser, alice, bob, cluster):
+    url = reverse("console:cluster_schedule", args=[cluster.pk])
+    form = {"backup_every_hours": 24, "backups_kept": 1, "drill_every_days": 0, "generation": cluster.spec_generation}
+    assert "needs the right to delete" in browser(bob).post(url, form | {"backups_deleted": 5}).text
+    assert "Save and delete 5 backups" in browser(alice).post(url, form).text
+    assert reloaded(cluster).backups_kept == 7
+
+    browser(alice).post(url, form | {"backups_deleted": 5})
+    create_backup(alice, cluster)
+
+    assert Backup.objects.filter(cluster=cluster, state="removing").count() == 5
+
+
+def test_previews_name_what_no_backup_has(api, browser, alice, cluster):
+    client, backup = api(alice), str(make_backup(cluster).pk)
+    patch(client, cluster, is_protected=False)
+    previews = (
+        client.post(f"{CLUSTERS}/{cluster.pk}/restore-backup?dry_run=true", {"backup": backup}, format="json"),
+        client.post(f"{CLUSTERS}?dry_run=true", cluster_body(name="copy", from_backup=backup), format="json"),
+        client.delete(f"{CLUSTERS}/{cluster.pk}?dry_run=true"),
+    )
+    page = browser(alice).get(reverse("console:backup_restore", args=[backup])).text
+    for text in (page, *(" ".join(preview.json()["warnings"]) for preview in previews)):
+        for lost in ("finished instances", "outside events", "monitors", "webhooks", "exports", "kafka sources"):
+            assert lost in text.lower()
+    assert client.delete(f"{CLUSTERS}/{cluster.pk}?dry_run=true&purge=true").json()["backups_deleted"] == 8
