@@ -85,6 +85,8 @@ class Region(models.Model):
     unreachable_reason = models.CharField(
         max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
     )
+    # None until the first check, and in a region that fetches releases on demand.
+    installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
     # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
     # from a newer database, however far this one has counted since.
     sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")
@@ -322,6 +324,19 @@ class Cluster(OwnedByOrganization):
     partitions = models.PositiveSmallIntegerField()
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
+    # Every region that gets this cluster's data must have these labels.
+    required_labels = ArrayField(models.CharField(max_length=127), default=list, db_default=[], blank=True)
+    # The size to go back to; set from a resize until the cluster has converged.
+    previous_size = models.ForeignKey(
+        Size,
+        null=True,
+        blank=True,
+        on_delete=models.PROTECT,
+        related_name="+",
+        db_index=False,
+        db_constraint=False,
+        verbose_name="resizing from",
+    )
     # The release before an upgrade or downgrade; set only while that is in progress.
     previous_release = models.ForeignKey(
         Release,
@@ -344,7 +359,7 @@ class Cluster(OwnedByOrganization):
         db_index=False,
         verbose_name="restored from backup",
     )
-    # An upgrade or restore must be healthy by the deadline, or it is rolled back.
+    # An upgrade or restore must be healthy by the deadline, or it is rolled back. A resize has a deadline too.
     is_rolling_out = models.BooleanField(
         default=False, db_default=False, verbose_name="upgrade or restore in progress", db_column="is_on_trial"
     )
@@ -402,6 +417,8 @@ class Cluster(OwnedByOrganization):
     was_healthy = models.BooleanField(default=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
+    # The latest `NodeExit`s with their times, oldest first.
+    exits = models.JSONField(default=list, db_default=[], editable=False)
     # The last known `ObservedCluster.attention`.
     attention = models.BigIntegerField(default=0, db_default=0, editable=False)
     # The first reconciliation after this time reads the engine's started instances. None: the next one does.

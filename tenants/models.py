@@ -276,6 +276,7 @@ class MailKind(models.TextChoices):
     BUDGET_THRESHOLD = "budget_threshold"
     INVOICE_ISSUED = "invoice_issued"
     INVOICE_OVERDUE = "invoice_overdue"
+    PRICES_RAISED = "prices_raised"
     CHARGE_FAILED = "charge_failed"
 
 

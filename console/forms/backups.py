@@ -73,7 +73,7 @@ class ScheduleForm(ConfirmForm):
     backup_every_hours = forms.TypedChoiceField(label="Backup frequency", coerce=int)
     backups_kept = forms.IntegerField(
         label="Backups to keep",
-        help_text="Older scheduled backups are deleted, so keeping fewer needs an admin. Manual backups are not affected.",
+        help_text="Older scheduled backups are deleted, so keeping fewer needs an admin. Manual backups stay.",
         widget=forms.NumberInput(attrs={"inputmode": "numeric"}),
     )
     drill_every_days = forms.TypedChoiceField(

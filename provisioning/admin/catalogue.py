@@ -180,8 +180,12 @@ class SizeAdmin(CatalogueAdmin):
     list_display = ("name", "slug", "nodes", "partitions", "memory_mib", "disk_mib", "available")
     list_filter = ("is_offered",)
     form = SizeForm
-    fixed_in_use = ("nodes", "partitions", "replication_factor")
+    fixed_in_use = ("nodes", "partitions", "replication_factor", "memory_mib", "disk_mib")
     available = yes_or_no("is_offered", "available")
+
+    def is_in_use(self, row: Any) -> bool:
+        """Also count the clusters that a failed resize would bring back to it."""
+        return super().is_in_use(row) or Cluster.objects.live().filter(previous_size=row).exists()
 
 
 @admin.register(Release)

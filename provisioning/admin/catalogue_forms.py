@@ -50,7 +50,7 @@ class SizeForm(AvailabilityForm):
 
     class Meta:
         help_texts: ClassVar = dict.fromkeys(
-            ("memory_mib", "disk_mib"), "Per node. A change restarts every running cluster of this size."
+            ("memory_mib", "disk_mib"), "Per node. Fixed while a cluster has this size: add another size instead."
         )
 
     def clean(self) -> None:

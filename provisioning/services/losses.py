@@ -16,8 +16,8 @@ _RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and th
 RESTORE_WARNINGS = (
     "A restore deletes the history: finished instances do not come back, not even those from before the restored time.",
     _RUNNING_INSTANCES,
-    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now. No backup has them, so they do "
-    "not come back if they were deleted or node 0 has lost its disk. Sources do not read their records again.",
+    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now. No backup has them, so they "
+    "do not come back if they were deleted or node 0 has lost its disk. Sources do not read their records again.",
 )
 COPY_WARNINGS = (
     "A copy has none of the original’s finished instances, outside events, monitors, webhooks, exports and Kafka "
