@@ -70,6 +70,7 @@ SENTENCES: dict[str, str] = {
     "cluster.downgrade_requested": "Asked to downgrade a cluster",
     "cluster.deletion_forced": "Forced a cluster’s deletion",
     "cluster.restore_backup_withdrawn": "Rolled back a failed restore",
+    "cluster.resize_withdrawn": "Rolled back a failed resize",
     "cluster.upgrade_withdrawn": "Rolled back a failed upgrade",
     "cluster.downgrade_withdrawn": "Rolled back a failed downgrade",
     "cluster.repair_started": "Started a repair of instances",

@@ -268,6 +268,12 @@ class UpgradeFailed(Permanent):
     code = "upgrade_failed"
 
 
+class ResizeFailed(Permanent):
+    """The engine does not run with the new size."""
+
+    code = "resize_failed"
+
+
 class ReleaseUnavailable(Permanent):
     """The region does not have this release of the engine, and cannot get it."""
 

@@ -50,6 +50,14 @@ class Rollout:
 
 
 @dataclass(frozen=True, slots=True)
+class Resize:
+    """A new size with which the cluster has not been healthy yet. `previous` names the size to go back to."""
+
+    previous: str
+    adds_memory: bool
+
+
+@dataclass(frozen=True, slots=True)
 class RegionStatus:
     """Whether a region carries out changes."""
 

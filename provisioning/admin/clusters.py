@@ -183,6 +183,7 @@ class ClusterAdmin(OperatorAdmin):
             {
                 "fields": (
                     "previous_release",
+                    "previous_size",
                     "rolling_out",
                     "rollout_deadline",
                     "timeline",

@@ -62,6 +62,15 @@ class ClusterBackend(Protocol):
     def check_move(self, desired: DesiredCluster) -> None:
         """Raise any error that `start` is known to raise after the former engine has stopped. Changes nothing."""
 
+    def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
+        """Hold what the replacements of these running nodes need, before they are stopped.
+
+        Return "" once it is held, and until then what it waits for. Raises what `start` would raise after the stop.
+        """
+
+    def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """Give back what `reserve` still holds."""
+
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """Write the configuration of these nodes and start those that are not running, all or none.
 

@@ -16,6 +16,7 @@ from provisioning.errors import (
     InMaintenance,
     ReconcilePaused,
     ReleaseUnavailable,
+    ResizeFailed,
     RestoreFailed,
     UpgradeFailed,
 )
@@ -31,7 +32,7 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.operations import ROLLOUT_KINDS
-from provisioning.situation import Attempts, Situation
+from provisioning.situation import Attempts, Resize, Situation
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
@@ -58,6 +59,7 @@ class Reconciliation:
     desired: DesiredCluster
     observed: ObservedCluster
     attempts: Attempts
+    resize: Resize | None = None
 
     @property
     def is_rollout(self) -> bool:
@@ -213,11 +215,17 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     ends_at = known.attempts.rollout_deadline
     if ends_at is None or ends_at >= known.attempts.now or planner.is_steady(known.desired, known.observed):
         return None
+    nodes = map(known.observed.node, known.desired.node_ids)
+    is_applied = all(node.responds and node.digest == known.desired.digest for node in nodes)
+    if is_applied and known.resize and known.resize.adds_memory and not known.is_rollout:
+        return None  # less memory would not cure it, and the engine may no longer fit into that
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 
 
-def _rollout_error(known: Reconciliation, reason: str) -> UpgradeFailed | RestoreFailed:
+def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     rollout = known.situation.rollout
+    if rollout is None and known.resize:
+        return ResizeFailed(reason)
     if known.situation.operation not in RELEASE_CHANGES or rollout is None:
         return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.")
     # Only a single node's upgrade keeps a copy. Otherwise the previous release continues on the same data.

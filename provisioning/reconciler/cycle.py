@@ -27,6 +27,7 @@ from provisioning.planner import (
     DeleteFormerData,
     DiscardPrevious,
     RemoveCluster,
+    StopEngine,
     StopFormerEngine,
     Wait,
 )
@@ -94,6 +95,8 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
         metering.read_if_due(inputs, backend, observed)
         action = observing.next_action(inputs, observed)
         if action is None:
+            if observed.has_reservation and not policy.waiting_reason(inputs.situation):
+                backend.end_reservation(inputs.desired, fencing_token=inputs.row.fencing_token)
             return results.converged(inputs, observed)
         if inputs.stall is not None:
             return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
@@ -114,6 +117,8 @@ def _check_and_act(
 ) -> ReconcileResult:
     policy.enforce(policy.action_refusal(action, inputs.with_observed(observed)))
     _check_former_engine_stopped(inputs.row, backend, action)
+    if waits_for := _reserve_for_restart(action, backend, inputs):
+        return ReconcileResult(observed, action, waits_for=waits_for, due_in_seconds=delays.WAITING_SECONDS)
     if isinstance(action, DiscardPrevious):
         services.commit_rollout(inputs.row)
     if isinstance(action, RemoveCluster):
@@ -131,6 +136,13 @@ def _check_and_act(
         due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
         former=backend.former.observe(inputs.row.pk) if is_former_done else None,
     )
+
+
+def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:
+    """Return what a restart's stop must wait for, or "" if the nodes are known to be able to start again."""
+    if not isinstance(action, StopEngine) or inputs.desired.lifecycle is not Lifecycle.RUNNING:
+        return ""
+    return backend.reserve(inputs.desired, action.node_ids, fencing_token=inputs.row.fencing_token)
 
 
 def _maintain_stalled(

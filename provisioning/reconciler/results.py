@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import random
 
-from common.errors import Permanent, Temporary
+from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import StepKind
+from provisioning.enums import OperationKind, StepKind
 from provisioning.errors import (
     ClusterQuarantined,
+    NoCapacity,
     RegionUnreachable,
+    ResizeFailed,
 )
 from provisioning.placement import format_minute
 from provisioning.planner import (
@@ -75,6 +77,8 @@ def temporary_failure(
     inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Temporary
 ) -> ReconcileResult:
     """Return the result for an error that is retried with backoff."""
+    if inputs.resize and isinstance(error, NoCapacity):
+        return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
     message, unreachable_since = error.message, inputs.situation.region.unreachable_since
     if isinstance(error, RegionUnreachable) and unreachable_since is not None:
@@ -86,6 +90,8 @@ def permanent_failure(
     inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Permanent
 ) -> ReconcileResult:
     """Return the result for an error that ends the open operation, by a rollback if there is one."""
+    if inputs.resize and (isinstance(error, ResizeFailed) or inputs.situation.operation is OperationKind.RESIZE):
+        return _failed_resize(inputs, observed, action, error)
     # Without an operation, a user has nothing to retry. Retry automatically.
     is_permanent = inputs.open_operation_id is not None
     is_rolled_back = policy.rolls_back(inputs.with_observed(observed or ObservedCluster()))
@@ -97,6 +103,22 @@ def permanent_failure(
         is_permanent=is_permanent and not is_rolled_back,
         is_rolled_back=is_rolled_back,
         due_in_seconds=delays.after_failure(action, observed) if is_permanent else delays.MAX_BACKOFF_SECONDS,
+    )
+
+
+def _failed_resize(
+    inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: ControlPlaneError
+) -> ReconcileResult:
+    """Go back to the previous size. A change that has superseded the resize continues with that size."""
+    assert inputs.resize is not None
+    return ReconcileResult(
+        observed,
+        action,
+        error_code=error.code,
+        error_message=f"{error.message} The cluster goes back to the size “{inputs.resize.previous}”, with its data.",
+        is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
+        reverts_size=True,
+        due_in_seconds=0.0,
     )
 
 

@@ -30,7 +30,7 @@ from provisioning.enums import (
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills, former_engines
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
 from provisioning.spec import Lifecycle, ObservedCluster, TaskState
 from tenants import audit
 from tenants import services as tenancy
@@ -50,6 +50,7 @@ class ReconcileResult:
         is_stall: the cluster is not reconciled further without that intervention.
         finishes_deletion: the region confirmed during this reconciliation that no resources remain.
         is_rolled_back: the failure ends the current operation and reverts the desired state.
+        reverts_size: the failure brings back the size from before a resize.
         waits_for: a user-facing description of what the operation is waiting for, or "".
         due_in_seconds: the delay until the next reconciliation; None means not until something changes.
         former: the former engine's state, if this reconciliation completed the owner's request for it.
@@ -62,6 +63,7 @@ class ReconcileResult:
     error_message: str = ""
     is_permanent: bool = False
     is_rolled_back: bool = False
+    reverts_size: bool = False
     waits_for: str = ""
     due_in_seconds: float | None = None
     former: FormerEngine | None = None
@@ -172,8 +174,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields |= _start_backoff_fields(inputs)
     elif _should_reset_start_attempts(inputs, result):
         fields |= {"start_attempts": 0, "start_after": None}
-    if row.is_rolling_out and row.rollout_deadline is None and (is_start or _runs_desired_state(inputs, observed)):
-        fields["rollout_deadline"] = inputs.now + ROLLOUT_TIMEOUT
+    fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.error_code == Fenced.code:
         # This worker holds the lease, so the region's higher fencing token came from a newer database.
         fields["pause_reason"] = PauseReason.STALE_DATABASE.value
@@ -185,6 +186,17 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
+
+
+def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is_start: bool) -> dict[str, Any]:
+    """Set the deadline of a rollout or resize when its engine starts. A resize is final once it has converged."""
+    row = inputs.row
+    if row.previous_size_id and _is_converged(result):
+        return {"previous_size_id": None, "rollout_deadline": None}
+    needs_deadline = (row.is_rolling_out or inputs.resize) and row.rollout_deadline is None
+    if needs_deadline and (is_start or _runs_desired_state(inputs, result.observed)):
+        return {"rollout_deadline": inputs.now + ROLLOUT_TIMEOUT}
+    return {}
 
 
 def _should_reset_start_attempts(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
@@ -231,20 +243,23 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     elif current == len(steps) and _is_converged(result) and not inputs.awaits_upgrade_backup:
         operation.state, operation.finished_at = OperationState.SUCCEEDED, inputs.now
     operation.save()
-    if result.is_rolled_back:
-        _roll_back(operation)
+    if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
+        _roll_back(operation, operation.kind, rolled_back_fields(operation))
+    if result.reverts_size or (result.is_rolled_back and inputs.resize):
+        _roll_back(operation, OperationKind.RESIZE, previous_size_fields(inputs.row))
     if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
         drills.record_failure(inputs.row, result.error_message)
     return operation
 
 
-def _roll_back(operation: Operation) -> None:
-    """Revert the desired state to before the operation, and make the cluster due immediately."""
-    fields = rolled_back_fields(operation) | {"start_attempts": 0, "start_after": None, "failures": 0}
+def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:
+    """Revert the desired state to before a change of this kind, and make the cluster due immediately."""
+    fields = previous | {"start_attempts": 0, "start_after": None, "failures": 0}
+    Operation.objects.filter(pk=operation.pk, state__in=OPEN_STATES).update(spec_generation=F("spec_generation") + 1)
     Cluster.objects.filter(pk=operation.cluster_id).update(
         spec_generation=F("spec_generation") + 1, due_at=Now(), **fields
     )
-    audit.record(SYSTEM, action=f"cluster.{operation.kind}_withdrawn", target=operation.cluster)
+    audit.record(SYSTEM, action=f"cluster.{kind}_withdrawn", target=operation.cluster)
 
 
 def _steps_of(operation: Operation, result: ReconcileResult) -> list[OperationStep]:

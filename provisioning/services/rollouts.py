@@ -11,6 +11,7 @@ from provisioning import selectors as read
 from provisioning.enums import OperationKind
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
+from provisioning.spec import Lifecycle
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
 # takes minutes.
@@ -39,7 +40,21 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
             names = {"data_epoch": "timeline", "data_source": "data_source_id", "lifecycle": "lifecycle"}
             return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
         case _:
-            return {"size_id": before["plan_type"]}
+            return {
+                "size_id": before["plan_type"],
+                "previous_size_id": fallback_size(operation.cluster, before["plan_type"]),
+            }
+
+
+def fallback_size(row: Cluster, target: str) -> str | None:
+    """Return the size to go back to if a change to `target` fails: the last one with which the cluster converged."""
+    proven = row.previous_size_id or row.size_id
+    return proven if row.was_healthy and row.lifecycle == Lifecycle.RUNNING and proven != target else None
+
+
+def previous_size_fields(row: Cluster) -> dict[str, Any]:
+    """Return the fields that undo a failed resize. The plan's limits do not apply, because the engine must run."""
+    return {"size_id": row.previous_size_id, "previous_size_id": None, "rollout_deadline": None}
 
 
 def fields_before_deletion(row: Cluster) -> dict[str, Any]:

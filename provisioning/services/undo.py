@@ -38,7 +38,9 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.RESUME: "Suspend the cluster again.",
     OperationKind.UNDO_DELETION: "Delete the cluster again.",
     OperationKind.REVOKE_ACCESS: "Revoked tokens stay invalid.",
-    OperationKind.RESIZE: "Resize the cluster to its previous size. Its data is kept.",
+    OperationKind.RESIZE: (
+        "Resize the cluster to its previous size. Its data is kept. A resize that fails goes back by itself."
+    ),
     OperationKind.BACK_UP: "Cancel the backup, or delete it later. The engine and its data are not affected.",
     OperationKind.RESTORE_BACKUP: (
         "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "

@@ -295,7 +295,8 @@ def validate_resize(size_slug: str) -> ChangeValidator:
         steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
         row.size = previous
         fields = {"size": size, "start_attempts": 0, "start_after": None}
-        return ValidatedChange(OperationKind.RESIZE, fields, describe_changes(row, fields), steps)
+        fallback = {"previous_size_id": rollouts.fallback_size(row, size.pk)}
+        return ValidatedChange(OperationKind.RESIZE, fields | fallback, describe_changes(row, fields), steps)
 
     return validate
 

@@ -182,6 +182,13 @@ class FakeRegion:
     def check_move(self, desired: DesiredCluster) -> None:
         self.prepare(desired.release)
 
+    def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
+        self._raise("reserve", self.faults)
+        return ""
+
+    def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        self._fence(desired.cluster_id, fencing_token)
+
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         assert not self.former.observe(desired.cluster_id).is_running, "the former engine still has the endpoint"
         cluster = self._enter_cluster("start", desired.cluster_id, fencing_token)

@@ -17,11 +17,11 @@ from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
-from provisioning.backends.engine.tls import Authority, load_authority
+from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.kubernetes import apply, copies, fence, system
+from provisioning.backends.kubernetes import apply, copies, fence, reservation, system
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.charts import Charts
+from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
 from provisioning.backends.kubernetes.connection import connect
 from provisioning.backends.kubernetes.drift import key_of
@@ -48,6 +48,7 @@ from provisioning.backends.kubernetes.names import (
     FORMER_STOPPED,
     MANIFEST,
     REMOVING,
+    RESERVED,
     namespace_of,
     pod_of,
 )
@@ -120,6 +121,26 @@ class KubernetesBackend:
         if reason := layouts.refusal_reason(desired.size, desired.release.version):
             raise Permanent(reason)
         self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
+
+    def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
+        """See `ClusterBackend` and `reservation`. A node that does not serve has nothing to lose, and never waits."""
+        self.check_move(desired)
+        _ = self._authority  # a start fails if it cannot be read
+        workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
+        pod = next((pod for node_id, pod in workload.pods.items() if node_id in node_ids and pod.is_ready), None)
+        if pod is None:
+            return ""
+        rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
+        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered})
+        if not replacement.needs_placeholder:
+            return ""
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: "true"})
+        return reservation.reserve(self._api, fenced, replacement) if fenced else ""
+
+    def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `ClusterBackend`."""
+        reservation.delete_placeholders(self._api, self._acquire(desired, fencing_token))
+        fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: None})
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
@@ -347,6 +368,8 @@ class KubernetesBackend:
         copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
         copies.delete_retyped(self._api, desired.cluster_id, copied)
         finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
+        if RESERVED in fenced.annotations:
+            reservation.delete_placeholders(self._api, fenced)
         if is_replicated and not secrets.cluster_secret:
             others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
             apply.apply_objects(self._api, fenced, others)

@@ -24,6 +24,8 @@ MANAGED_SELECTOR = f"{MANAGED_BY}={MANAGER},{CLUSTER}"
 FENCING_TOKEN = "flowplane.dev/epoch"  # noqa: S105
 # Set on a cluster's namespace when Flowplane starts deleting it.
 REMOVING = "flowplane.dev/removing"
+# Set on a cluster's namespace while it may have placeholder pods; see `reservation`.
+RESERVED = "flowplane.dev/reserved"
 MANIFEST = "flowplane.dev/card"
 STARTS = "flowplane.dev/starts"
 # Set on the namespace once the owner has stopped the former engine. The new engine may then use the namespace.

@@ -15,7 +15,8 @@ from provisioning.backends.engine.cluster import (
     with_view_warning,
 )
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
-from provisioning.backends.kubernetes.kinds import Object, meta
+from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
+from provisioning.backends.kubernetes.names import RESERVED
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
@@ -93,6 +94,7 @@ class Observation:
             backup=backup,
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
+            has_reservation=RESERVED in annotations_in(self._objects.namespace),
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
             archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
             attention=self._state(VIEW_NODE).report.attention,

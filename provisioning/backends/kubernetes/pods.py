@@ -110,6 +110,19 @@ class Pod:
         return "running" in (self.engine.get("state") or {})
 
     @property
+    def machine(self) -> str:
+        """The name of the machine that the pod is scheduled on, or ""."""
+        return str((self.raw.get("spec") or {}).get("nodeName", ""))
+
+    @property
+    def is_unschedulable(self) -> bool:
+        return self._condition("PodScheduled").get("status") == "False"
+
+    @property
+    def lacks_image(self) -> bool:
+        return ((self.engine.get("state") or {}).get("waiting") or {}).get("reason") in _IMAGE_REASONS
+
+    @property
     def restarts(self) -> int:
         return int(self.engine.get("restartCount", 0))
 
@@ -150,7 +163,7 @@ class Pod:
                 return f"The engine is waiting for its volume: {format_message(message)}"
             return f"The engine cannot be scheduled: {format_message(message)}"
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
-        if waiting.get("reason") in _IMAGE_REASONS:
+        if self.lacks_image:
             return f"The engine is waiting for its image, which the region cannot pull: {self.engine.get('image')}."
         if waiting.get("reason") in _START_REASONS:
             return f"The engine cannot be started: {format_message(str(waiting.get('message', '')))}"

@@ -120,10 +120,10 @@ class Workload:
 
     def _in_use(self) -> Mapping[str, int]:
         """Return the largest resources in use. A smaller size reaches one pod at a time, and never the volumes."""
-        requests = [pod.requests for pod in self.live_pods.values()]
+        requests = [requested_by(pod) for pod in self.live_pods.values()]
         return {
-            "cpuMillis": max((_in_units(asked.get("cpu", "0"), _MILLICORE) for asked in requests), default=0),
-            "memoryMiB": max((_in_units(asked.get("memory", "0"), _MEBIBYTE) for asked in requests), default=0),
+            "cpuMillis": max((cpu for cpu, _ in requests), default=0),
+            "memoryMiB": max((memory for _, memory in requests), default=0),
             "volumeMiB": max(map(_size_mib, self._spec.get("volumeClaimTemplates") or ()), default=0),
         }
 
@@ -143,6 +143,11 @@ def read_workload(api: Api, cluster_id: UUID) -> Workload:
     claims = api.find(CLAIM, namespace, selector=selector).items
     by_node = {node_id: Pod(pod) for pod in pods if (node_id := node_of(pod)) is not None}
     return Workload(stateful_set, dict(sorted(by_node.items())), claims)
+
+
+def requested_by(pod: Pod) -> tuple[int, int]:
+    """Return the millicores and MiB that a pod's engine requests."""
+    return _in_units(pod.requests.get("cpu", "0"), _MILLICORE), _in_units(pod.requests.get("memory", "0"), _MEBIBYTE)
 
 
 def _size_mib(claim: Object) -> int:

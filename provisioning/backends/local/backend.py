@@ -61,6 +61,7 @@ class LocalBackend:
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
+            has_reservation=cluster.reservation.exists(),
         )
 
     @translate_os_errors()
@@ -85,6 +86,24 @@ class LocalBackend:
         self.prepare(desired.release)
         require_supported_layout(desired)
         capacity.check_capacity_for_move(desired, self._region, self._settings)
+
+    @translate_os_errors()
+    def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
+        """See `ClusterBackend`. Reserves for the whole cluster at once, and never waits."""
+        self._require_region()
+        self.prepare(desired.release)
+        require_supported_layout(desired)
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            EngineStarter(desired, cluster, self._region, self._settings, fencing_token).reserve()
+        return ""
+
+    @translate_os_errors()
+    def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `ClusterBackend`."""
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            cluster.reservation.unlink(missing_ok=True)
 
     @translate_os_errors()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:

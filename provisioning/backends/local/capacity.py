@@ -10,8 +10,8 @@ from itertools import islice
 from pathlib import Path
 from uuid import UUID
 
-from provisioning.backends.local.files import read_json
-from provisioning.backends.local.layout import NODE_PREFIX, ClusterFolder, NodeFolder, RegionFolder
+from provisioning.backends.local.files import read_json, write_json
+from provisioning.backends.local.layout import NODE_PREFIX, RESERVATION, ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.memory import read_available_mib
 from provisioning.backends.local.ports import ClusterPorts, complete_ports, read_ports, require_free
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
@@ -40,9 +40,13 @@ def check_capacity(
         NoCapacity: there is not enough memory or disk, or no free block of ports.
         PortTaken: another program uses one of the cluster's ports.
     """
-    _require_memory(len(starting) * desired.size.memory_mib, region, settings.memory_budget_mib)
-    # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
-    _require_disk(desired, {*cluster.nodes(), *starting}, region)
+    # What is reserved is not checked again: the nodes were stopped on that promise.
+    needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
+    if needed_mib > held_mib:
+        _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib)
+    if desired.size.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= {*cluster.nodes()}:
+        # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
+        _require_disk(desired, {*cluster.nodes(), *starting}, region)
     replicas = desired.size.replication_factor
     ports = complete_ports(read_ports(cluster.ports), replicas, region, settings.ports)
     if any(find_running(node) for node in cluster.nodes()):
@@ -52,6 +56,47 @@ def check_capacity(
     else:
         require_free(ports.all)
     return ports
+
+
+def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings) -> None:
+    """Hold memory and disk for the desired nodes, and for going back to the running ones. Needs the capacity lock.
+
+    Raises:
+        NoCapacity: the cluster needs more than it has, and the machine lacks that.
+    """
+    running = _memory_by_node(cluster)
+    wanted = dict.fromkeys(desired.node_ids, desired.size.memory_mib)
+    needed_mib = sum(max(running.get(node_id, 0), wanted.get(node_id, 0)) for node_id in {*running, *wanted})
+    own_mib = sum(running.values()) + _held_mib(cluster.path, region)
+    if needed_mib > own_mib:
+        _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=own_mib)
+    own_disk_mib = _disk_per_node(cluster.ports)
+    if desired.size.disk_mib > own_disk_mib:
+        _require_disk(desired, cluster.nodes(), region)
+    held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.size.disk_mib, own_disk_mib)}
+    write_json(cluster.reservation, held)
+
+
+def _reserved(folder: Path, name: str) -> int:
+    # One damaged file must not block the other clusters.
+    with suppress(RegionUnreachable):
+        return int(read_json(folder / RESERVATION).get(name, 0))
+    return 0
+
+
+def _memory_by_node(cluster: ClusterFolder) -> dict[int, int]:
+    return {node.node_id: int(read_json(node.record)["memory_mib"]) for node in cluster.nodes() if find_running(node)}
+
+
+def _held_mib(folder: Path, region: RegionFolder) -> int:
+    """Return the part of a cluster's reserved memory that none of its running nodes accounts for."""
+    if not (reserved_mib := _reserved(folder, "memory_mib")):
+        return 0
+    return max(0, reserved_mib - sum(mib for mib, _ in _memory_reservations(region, within=folder)))
+
+
+def _disk_per_node(ports_file: Path) -> int:
+    return max(int(read_json(ports_file).get("disk_mib", 0)), _reserved(ports_file.parent, "disk_mib"))
 
 
 def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, settings: LocalSettings) -> None:
@@ -72,7 +117,7 @@ def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | Non
         free_mib = read_available_mib() - sum(max(0, mib - process.resident_mib()) for mib, process in reserved)
     else:
         free_mib = budget_mib - sum(mib for mib, _ in reserved)
-    free_mib += freed_mib
+    free_mib += freed_mib - sum(_held_mib(path.parent, region) for path in region.engines.glob(f"*/{RESERVATION}"))
     if free_mib < needed_mib:
         raise NoCapacity(
             f"Not enough memory: this engine needs {needed_mib} MiB and the region has {max(0, free_mib)} MiB free. "
@@ -118,7 +163,7 @@ def _disk_reservations(region: RegionFolder, *, exclude: UUID) -> Iterator[int]:
         # One damaged file must not block the other clusters.
         with suppress(RegionUnreachable):
             if own_paths.isdisjoint(path.parents) and not _is_stopped_former_engine(path.with_name("engine.json")):
-                disk_mib = int(read_json(path).get("disk_mib", 0))
+                disk_mib = _disk_per_node(path)
                 for folder in (path.parent, *path.parent.glob(f"{NODE_PREFIX}*")):
                     yield _unused_mib(disk_mib, folder / "data")
 

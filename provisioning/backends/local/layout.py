@@ -16,6 +16,7 @@ PORTS_PER_BLOCK = 5
 SUCCESSOR_SUFFIX = ".v1"
 # Names the folder and the lock of each node but the first. Former engines use other names for theirs.
 NODE_PREFIX = "node-"
+RESERVATION = "reservation.json"
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +115,11 @@ class ClusterFolder:
     @property
     def ports(self) -> Path:
         return self.path / "ports.json"
+
+    @property
+    def reservation(self) -> Path:
+        """The memory and disk that stay this cluster's while its nodes restart."""
+        return self.path / RESERVATION
 
     @property
     def secret(self) -> Path:

@@ -71,6 +71,13 @@ class EngineStarter:
             for node in nodes:
                 self._launch(node, ports)
 
+    def reserve(self) -> None:
+        """Make the checks of `run` that are possible while the nodes still run, and hold their capacity."""
+        _require_account(self.settings.engine_user)
+        load_authority(self.settings.ca_cert, self.settings.ca_key)
+        with exclusive_lock(self.region.capacity_lock):
+            capacity.reserve(self.desired, self.cluster, self.region, self.settings)
+
     @property
     def _has_data(self) -> bool:
         return self.cluster.has_data(self.desired.size.replication_factor)

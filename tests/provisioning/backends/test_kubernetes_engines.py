@@ -8,11 +8,13 @@ from dataclasses import replace
 import pytest
 
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.kubernetes import reservation
+from provisioning.errors import NoCapacity, ReleaseUnavailable
 from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_observed, with_retries
 from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, client, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, real_region
+from tests.provisioning.backends.kubernetes_harness import NEXT, KubernetesHarness, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
@@ -44,6 +46,41 @@ def test_a_missing_image_is_named(harness: KubernetesHarness) -> None:
 
     assert f"{harness.settings.image}:{BROKEN.version}" in observed.waits_for
     assert not observed.available
+
+
+def test_a_restart_is_proved_possible_while_the_engine_serves(harness, monkeypatch):
+    def reserve(desired):
+        return harness.backend.reserve(desired, [0], fencing_token=harness.next_token())
+
+    def placeholders():
+        return harness.namespace(small).get("pod", "-l", "app.kubernetes.io/component=reservation")["items"]
+
+    with new_cluster(harness) as small:
+        reconcile_fully(harness, small)
+        before = harness.pod_uids(small)
+        assert not reserve(replace(small, audience="other"))
+
+        huge = replace(small, size=replace(small.size, memory_mib=2**21))
+        assert eventually(lambda: "finds room" in reserve(huge) and len(placeholders()) == 2)
+        with monkeypatch.context() as patch, pytest.raises(NoCapacity):  # noqa: PT012
+            patch.setattr(reservation, "WAIT_SECONDS", -60)
+            reserve(huge)
+        monkeypatch.setattr(reservation, "PULL_SECONDS", 0)
+        with pytest.raises(ReleaseUnavailable):
+            eventually(lambda: not reserve(replace(small, release=BROKEN)))
+        reconcile_fully(harness, small)
+        assert eventually(lambda: not placeholders())
+
+        assert eventually(lambda: not reserve(replace(small, release=NEXT)))
+        larger = replace(small, size=replace(small.size, memory_mib=768))
+        assert reserve(larger)
+        assert eventually(lambda: not reserve(larger))
+        assert harness.pod_uids(small) == before
+        reconcile_fully(harness, larger)
+        harness.backend.end_reservation(larger, fencing_token=harness.next_token())
+
+        observed = harness.backend.observe(larger)
+        assert (observed.available, observed.has_reservation, observed.drift, placeholders()) == (True, False, "", [])
 
 
 def test_clients_can_connect_again_after_drift_is_repaired(harness: KubernetesHarness, cluster: DesiredCluster) -> None:

@@ -1,0 +1,153 @@
+"""Placeholder pods, which prove that a node's replacement can start, and hold its room, while the node still serves.
+
+Only the scheduler knows whether a pod fits, and only a kubelet whether an image can be pulled. The first placeholder
+asks for the additional memory beside the node. If that does not fit, a second one asks for the whole size wherever the
+node's volume can go. Each has a StatefulSet, because Flowplane may not create pods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from hashlib import sha256
+
+from provisioning.backends.kubernetes import apply
+from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
+from provisioning.backends.kubernetes.kinds import LIMITS, POD, QUOTA, STATEFUL_SET, Object, labels, meta, name_in
+from provisioning.backends.kubernetes.names import CLAIM_PREFIX, COMPONENT, ENGINE, labels_of
+from provisioning.backends.kubernetes.pods import Pod, parse_time
+from provisioning.backends.kubernetes.workload import requested_by
+from provisioning.errors import NoCapacity, ReleaseUnavailable
+
+# An autoscaler needs a few minutes to add a machine.
+WAIT_SECONDS = 300.0
+# The kubelet tries a failed pull again after 10, 20 and 40 s.
+PULL_SECONDS = 90.0
+_COMPONENT = "reservation"
+_SELECTOR = f"{COMPONENT}={_COMPONENT}"
+# Enough for the container runtime to start a process.
+_MIN_MEMORY_MIB = 16
+_POD_QUOTAS = ("pods", "requests.cpu", "requests.memory", "limits.memory")
+
+
+@dataclass(frozen=True, slots=True)
+class Replacement:
+    """A serving pod, and the cluster's desired objects by kind."""
+
+    current: Pod
+    rendered: Mapping[str, Object]
+
+    @property
+    def template(self) -> Pod:
+        return Pod(self.rendered[STATEFUL_SET.name]["spec"]["template"])
+
+    @property
+    def growth(self) -> tuple[int, int]:
+        """The additional millicores and MiB."""
+        (cpu, memory), (used_cpu, used_memory) = requested_by(self.template), requested_by(self.current)
+        return max(0, cpu - used_cpu), max(0, memory - used_memory)
+
+    @property
+    def needs_placeholder(self) -> bool:
+        """Whether it needs anything that the serving pod does not leave behind."""
+        return any(self.growth) or self.template.release != self.current.release
+
+    def name(self, *, is_beside: bool) -> str:
+        """Return a placeholder's name, which no other change has."""
+        key = f"{self.current.uid} {self.template.digest} {is_beside}"
+        return f"{_COMPONENT}-{sha256(key.encode()).hexdigest()[:10]}"
+
+
+def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
+    """Return "" once a placeholder has started, and until then what it waits for.
+
+    Raises:
+        NoCapacity: no machine had room in time.
+        ReleaseUnavailable: the image cannot be pulled.
+    """
+    beside, elsewhere = names = replacement.name(is_beside=True), replacement.name(is_beside=False)
+    sets = {name_in(found): found for found in api.find(STATEFUL_SET, fenced.namespace, selector=_SELECTOR).items}
+    if beside not in sets:
+        delete_placeholders(api, fenced)
+        _lift_limits(api, fenced, replacement)
+        sets = {beside: api.create(STATEFUL_SET, fenced.namespace, _placeholder(fenced, replacement, is_beside=True))}
+    listed = {name_in(found): Pod(found) for found in api.find(POD, fenced.namespace, selector=_SELECTOR).items}
+    pods = [listed[f"{name}-0"] for name in names if f"{name}-0" in listed]
+    if any(pod.is_engine_up or pod.last_termination for pod in pods):
+        return ""
+    if elsewhere not in sets and any(pod.is_unschedulable for pod in pods):
+        api.create(STATEFUL_SET, fenced.namespace, _placeholder(fenced, replacement, is_beside=False))
+    seconds = (api.now - parse_time(str(meta(sets[beside])["creationTimestamp"]))).total_seconds()
+    return _judge_wait(replacement, pods, seconds)
+
+
+def _judge_wait(replacement: Replacement, pods: list[Pod], seconds: float) -> str:
+    if seconds >= PULL_SECONDS and any(pod.lacks_image for pod in pods):
+        raise ReleaseUnavailable(
+            f"The region cannot pull the image of release {replacement.template.release}. An operator must provide it."
+        )
+    if any(pod.machine for pod in pods):
+        return "The engine keeps serving while the region pulls its image."
+    if seconds < WAIT_SECONDS:
+        return "The engine keeps serving while the region finds room for its restart."
+    if not any(replacement.growth):
+        return ""  # the region is too full for a placeholder, but the node fits into its own room
+    raise NoCapacity(
+        f"The region’s machines or quotas have no room for a node with {requested_by(replacement.template)[1]} MiB.",
+        resource="memory",
+        internal=" ".join(pod.explain_wait() for pod in pods),
+    )
+
+
+def delete_placeholders(api: Api, fenced: FencedNamespace) -> None:
+    """Free the placeholders' room. The next start or repair restores the namespace's limits."""
+    # The pods too, because the garbage collector may be slow, and the engine's pod is about to need their room.
+    for kind in (STATEFUL_SET, POD):
+        for found in api.find(kind, fenced.namespace, selector=_SELECTOR, is_metadata_only=True).items:
+            require_held(api, fenced)
+            api.delete(kind, fenced.namespace, name_in(found), uid=str(meta(found)["uid"]))
+
+
+def _lift_limits(api: Api, fenced: FencedNamespace, replacement: Replacement) -> None:
+    """Flowplane's own quota fits exactly the nodes. Other quotas in the namespace still apply."""
+    quota = replacement.rendered[QUOTA.name]
+    hard = {name: value for name, value in quota["spec"]["hard"].items() if name not in _POD_QUOTAS}
+    apply.apply_objects(api, fenced, [{**quota, "spec": {"hard": hard}}, replacement.rendered[LIMITS.name]])
+
+
+def _placeholder(fenced: FencedNamespace, replacement: Replacement, *, is_beside: bool) -> Object:
+    name = replacement.name(is_beside=is_beside)
+    own = {**labels_of(fenced.cluster_id, _COMPONENT), "flowplane.dev/placeholder": name}
+    # A platform's admission rules may require the labels and annotations from the region's values.
+    metadata = {**meta(replacement.template.raw), "labels": {**labels(replacement.template.raw), **own}}
+    return {
+        "apiVersion": STATEFUL_SET.group_version,
+        "kind": STATEFUL_SET.name,
+        "metadata": {**metadata, "name": name},
+        "spec": {
+            "serviceName": _COMPONENT,
+            "selector": {"matchLabels": own},
+            "template": {"metadata": metadata, "spec": _pod_spec(replacement, is_beside=is_beside)},
+        },
+    }
+
+
+def _pod_spec(replacement: Replacement, *, is_beside: bool) -> Object:
+    spec = dict(replacement.template.raw["spec"])
+    engine = next(container for container in spec["containers"] if container["name"] == ENGINE)
+    cpu, memory = replacement.growth if is_beside else requested_by(replacement.template)
+    limit = {"memory": f"{max(memory, _MIN_MEMORY_MIB)}Mi"}
+    # It exits at once. Its pod holds the room anyway.
+    container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")} | {
+        "args": ["--version"],
+        "resources": {"requests": {"cpu": f"{cpu}m", **limit}, "limits": {**engine["resources"]["limits"], **limit}},
+    }
+    spec |= {"containers": [container], "terminationGracePeriodSeconds": 0, "topologySpreadConstraints": []}
+    if is_beside:
+        term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [replacement.current.machine]}]}
+        required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+        return spec | {"affinity": {"nodeAffinity": required}, "volumes": []}
+    # The claim is never mounted. It makes the scheduler choose a machine that the volume can reach.
+    claim = {"claimName": f"{CLAIM_PREFIX}{name_in(replacement.current.raw)}"}
+    return spec | {"volumes": [{"name": "data", "persistentVolumeClaim": claim}]}

@@ -1,0 +1,57 @@
+"""A local cluster's memory and disk stay its own while it restarts."""
+
+from dataclasses import replace
+
+import pytest
+
+from provisioning.errors import NoCapacity
+from tests.provisioning.backends.conftest import SMALL, LocalHarness, wait_until
+
+
+@pytest.fixture
+def harness(harness):
+    return LocalHarness(replace(harness.settings, memory_budget_mib=1200))
+
+
+@pytest.fixture
+def cluster(harness):
+    desired = harness.desired()
+    harness.start(desired)
+    return desired
+
+
+def reserve_and_stop(harness, desired):
+    harness.backend.reserve(desired, [0], fencing_token=harness.next_token())
+    harness.backend.stop(desired, [0], fencing_token=harness.next_token())
+    wait_until(lambda: not harness.record(desired).is_running())
+
+
+@pytest.mark.parametrize("more", [{"memory_mib": 1201}, {"disk_mib": 2**40}])
+def test_a_size_that_does_not_fit_is_refused_while_the_node_runs(harness, cluster, more):
+    with pytest.raises(NoCapacity):
+        reserve_and_stop(harness, replace(cluster, size=replace(SMALL, **more)))
+
+    observed = harness.backend.observe(cluster)
+    assert (observed.running, observed.has_reservation) == (True, False)
+
+
+@pytest.mark.parametrize("memory_mib", [640, 1200])
+def test_neither_a_neighbour_nor_a_lower_budget_takes_the_reserved_room(harness, cluster, memory_mib):
+    resized = replace(cluster, size=replace(SMALL, memory_mib=memory_mib))
+    reserve_and_stop(harness, resized)
+
+    with pytest.raises(NoCapacity):
+        harness.start(harness.desired())
+    harness.with_settings(memory_budget_mib=1).start(resized, [0], fencing_token=harness.next_token())
+    assert harness.record(resized).is_running()
+
+
+def test_a_smaller_size_keeps_the_way_back_until_its_reservation_ends(harness, cluster):
+    smaller = replace(cluster, size=replace(SMALL, memory_mib=384))
+    reserve_and_stop(harness, smaller)
+    harness.start(smaller)
+    with pytest.raises(NoCapacity):
+        harness.start(harness.desired())
+
+    harness.backend.end_reservation(smaller, fencing_token=harness.next_token())
+    assert harness.start(harness.desired()).is_running()
