@@ -12,6 +12,7 @@ from django.conf import settings
 from django.db.models import Count, DurationField, ExpressionWrapper, Max, Min, Q
 from django.db.models.functions import Now
 from django.http import HttpRequest, HttpResponse
+from django.utils import timezone
 from django.views.decorators.cache import never_cache
 from django.views.decorators.gzip import gzip_page
 from django.views.decorators.http import require_safe
@@ -21,7 +22,7 @@ from prometheus_client.registry import Collector
 
 from common.errors import NotPermitted
 from config.health import measure_wait
-from provisioning import workqueue
+from provisioning import trust, workqueue
 from provisioning.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
 from provisioning.services import stale_database
@@ -267,7 +268,16 @@ def _own_backup() -> Iterator[Metric]:
     )
 
 
-# Each function runs one statement.
+def _authority() -> Iterator[Metric]:
+    expires_at = trust.read_expiry(settings.CA_CERT_FILE)
+    yield GaugeMetricFamily(
+        "flowplane_ca_expiry_seconds",
+        "Time until the certificate authority of all engines expires; 0 if its certificate cannot be read.",
+        value=(expires_at - timezone.now()).total_seconds() if expires_at else 0,
+    )
+
+
+# Each function runs at most one statement.
 _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _clusters,
     _operations,
@@ -281,4 +291,5 @@ _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _installation,
     _regions,
     _own_backup,
+    _authority,
 )

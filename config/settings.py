@@ -292,6 +292,7 @@ FORMER_ENGINE_IMAGE = _image if f"/{_image}".endswith("/camunda/zeebe") else ""
 ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image
 # The port on which a region's edge routes clients to engines.
 EDGE_PORT = env.number("EDGE_PORT", 443)
+EDGE_CHECK = env.flag("EDGE_CHECK", "off")
 # The rate limit of one process for a region's API server. A burst may be twice as large.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)
 # The optional S3 store for engine backups.

@@ -73,6 +73,8 @@ def derive(
     )
     applied = (ConditionStatus.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
     available_message = "" if available is ConditionStatus.TRUE else message
+    if available is ConditionStatus.TRUE and observed and observed.client_failure:
+        available, reason, available_message = ConditionStatus.FALSE, "ClientsCannotConnect", observed.client_failure
     if available is ConditionStatus.TRUE and observed and observed.archive_failure and desired.archives_log:
         reason, available_message = _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
     progress = "Converged" if action is None else _camel_case(action.step)

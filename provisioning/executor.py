@@ -68,6 +68,7 @@ def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
             image=settings.ENGINE_IMAGE,
             values=read_values(settings.REGION_VALUES_DIR and settings.REGION_VALUES_DIR / f"{region_slug}.yaml"),
             endpoint_port=settings.EDGE_PORT,
+            checks_edge=settings.EDGE_CHECK,
             store=_store(),
             budget=_budget(max(1, settings.REGION_REQUESTS_PER_SECOND)),
         )

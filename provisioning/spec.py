@@ -271,6 +271,7 @@ class ObservedCluster:
             it, so it names objects and fields but never their values.
         available: the engine reports that every partition has a leader and is healthy.
         healthy_partitions: the number of such partitions.
+        client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
         release: the region's progress in preparing the desired release.
         release_detail: a progress or error message for `release`.
         data: DONE if the desired data is ready in the region, otherwise the state of its restore.
@@ -298,6 +299,7 @@ class ObservedCluster:
     drift: str = ""
     available: bool = False
     healthy_partitions: int = 0
+    client_failure: str = ""
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
     data: TaskState = TaskState.DONE

@@ -10,6 +10,7 @@ import ssl
 import stat
 import tempfile
 import warnings
+from datetime import datetime
 from functools import lru_cache
 from pathlib import Path
 from uuid import uuid4
@@ -40,6 +41,14 @@ def read_certificates(file: Path) -> str:
         return _distinct(file.read_text(encoding="ascii", errors="replace"))
     except OSError:
         return ""
+
+
+def read_expiry(authority_file: Path) -> datetime | None:
+    """Return when the certificate authority expires, or None if its certificate cannot be read."""
+    try:
+        return x509.load_pem_x509_certificate(authority_file.read_bytes()).not_valid_after_utc
+    except (OSError, ValueError):
+        return None
 
 
 @lru_cache(maxsize=2)

@@ -74,6 +74,8 @@ def backoff_seconds(failures: int) -> float:
 
 def idle_seconds(region: Region, observed: ObservedCluster) -> float:
     """Return how long a converged cluster goes unobserved, unless it is enqueued."""
+    if observed.client_failure:  # no watch reports its end
+        return resync_seconds(region.cluster_count, observed, is_watched=False)
     if not observed.observe_requests:
         return UNWATCHED_SECONDS if observed.running and not observed.age_seconds else RESYNC_SECONDS
     return resync_seconds(region.cluster_count, observed, is_watched=workqueue.is_watched(region.slug))

@@ -156,9 +156,11 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         message=result.error_message or result.waits_for,
     )
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
+    # Some clients may reach an engine that Flowplane cannot, so its data counts from then on too.
+    has_served = is_true(conditions, ConditionType.AVAILABLE) or bool(observed and observed.client_failure)
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
-        "was_healthy": row.was_healthy or is_true(conditions, ConditionType.AVAILABLE),
+        "was_healthy": row.was_healthy or has_served,
         "failures": row.failures + 1 if result.error_code else 0,
         "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
         "observed_at": inputs.now,

@@ -94,6 +94,12 @@ groups:
         annotations:
           summary: A step {{ $labels.step }} has waited for over an hour. Its operation says why.
           runbook: docs/runbook.md
+      - alert: FlowplaneAuthorityExpiring
+        expr: min without (instance, pod) (flowplane_ca_expiry_seconds) < 90 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate authority expires within 90 days, or cannot be read. No engine is trusted without it.
+          runbook: docs/runbook.md#certificates
       - alert: FlowplaneRegionNearlyFull
         expr: >-
           max without (instance, pod, state) (flowplane_region_clusters)

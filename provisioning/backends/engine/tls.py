@@ -21,6 +21,7 @@ from common.errors import Permanent
 LIFETIME = timedelta(days=397)
 RENEW_BELOW = LIFETIME / 3
 CLOCK_SKEW = timedelta(minutes=5)
+CERTIFICATE_DRIFT = "the certificate must be reissued"
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,10 +60,12 @@ def load_authority(certificate_file: Path, key_file: Path) -> Authority:
 
 
 def ensure_key_pair(current: KeyPair, authority: Authority, names: list[str]) -> KeyPair:
-    """Return the current pair if it is reusable, otherwise a new one. The engine loads it at startup."""
+    """Return the current pair if it is reusable, otherwise a new one. A running engine picks that up."""
     if is_reusable(current, authority, names):
         return current
     now = datetime.now(UTC)
+    if authority.certificate.not_valid_after_utc <= now:
+        raise Permanent("The installation's certificate authority has expired. An operator must renew it.")
     # Generating an RSA key takes 56 ms of CPU, a third of the cost of creating a cluster. An EC key is almost free.
     key = ec.generate_private_key(ec.SECP256R1())
     chain = (issue_certificate(key, names, authority, now), authority.certificate)
@@ -106,5 +109,7 @@ def is_reusable(pair: KeyPair, authority: Authority, names: list[str]) -> bool:
         actual_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
         return False
-    is_fresh = certificate.not_valid_after_utc - datetime.now(UTC) > RENEW_BELOW
+    # No certificate outlasts its authority, so renewing one that ends with it would never stop.
+    due_at = min(datetime.now(UTC) + RENEW_BELOW, authority.certificate.not_valid_after_utc)
+    is_fresh = certificate.not_valid_after_utc >= due_at
     return is_fresh and list(actual_names) == _alternative_names(names) and key.public_key() == certificate.public_key()

@@ -6,10 +6,8 @@ Paths, parameters and bodies are workflow state, so no error and no log line of 
 from __future__ import annotations
 
 import http.client
-import ssl
 import time
 from contextlib import closing
-from functools import lru_cache
 from typing import Final
 
 from urllib3 import BaseHTTPResponse
@@ -17,6 +15,7 @@ from urllib3.connection import HTTPSConnection
 from urllib3.exceptions import HTTPError
 
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
+from provisioning.backends.engine.endpoint import connect
 
 # A node gives up on its view after 11 s. The sum stays below the 30 s for which a database transaction may be idle.
 TIMEOUTS: Final = RequestTimeouts(connect=3.0, read=12.0)
@@ -62,19 +61,10 @@ class ViewClient:
                 raise NoResponse(f"{self._address} did not respond: {type(error).__name__}", was_sent=True) from None
 
     def _connect(self) -> HTTPSConnection:
-        host, _, port = self._address.rpartition(":")
-        # These names mean this machine (RFC 6761). gRPC and curl know that, but many system resolvers do not.
-        is_local = f".{host}".endswith(".localhost")
-        connection = HTTPSConnection(
-            "127.0.0.1" if is_local else host, int(port), timeout=self._timeouts.connect, server_hostname=host
-        )
         try:
-            connection.ssl_context = _tls_context(self._authority)
-            connection.connect()
+            return connect(self._address, authority=self._authority, seconds=self._timeouts.connect)
         except _NETWORK_ERRORS as error:
-            connection.close()
             raise NoResponse(f"cannot connect to {self._address}: {error}", was_sent=False) from None
-        return connection
 
 
 def _read_body(response: BaseHTTPResponse, deadline: float) -> bytes:
@@ -86,12 +76,3 @@ def _read_body(response: BaseHTTPResponse, deadline: float) -> bytes:
         if time.monotonic() > deadline:
             raise TimeoutError
     return bytes(body)
-
-
-@lru_cache(maxsize=2)
-def _tls_context(authority: str) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # The installation's authority may be an intermediate one of the company's.
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.load_verify_locations(cadata=authority)
-    return context

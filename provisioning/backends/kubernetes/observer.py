@@ -12,7 +12,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from uuid import UUID
 
-from provisioning.backends.engine.tls import Authority, is_reusable
+from provisioning import trust
+from provisioning.backends.engine.endpoint import describe_rejection, find_client_failure
+from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, Authority, is_reusable
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
@@ -91,7 +93,17 @@ class ClusterObserver:
             service=self._read_service(name) if self.settings.edge in SERVICE_EDGES else None,
             now=self.api.now,
         )
-        return Observation(desired, self._read_details(desired, objects), self.settings).report()
+        observed = Observation(desired, self._read_details(desired, objects), self.settings).report()
+        return replace(observed, client_failure=self._find_client_failure(observed))
+
+    def _find_client_failure(self, observed: ObservedCluster) -> str:
+        if not observed.available or observed.endpoint is None:
+            return ""
+        if self.settings.checks_edge:
+            return find_client_failure(observed.endpoint.grpc, self.settings.ca_cert)
+        # Any other fault of the certificate is drift, and is repaired.
+        expires_at = trust.read_expiry(self.settings.ca_cert)
+        return describe_rejection("its authority has expired") if expires_at and expires_at < self.api.now else ""
 
     def _read_details(self, desired: DesiredCluster, objects: ObservedObjects) -> ObservedObjects:
         """Add warnings, node state and drift where the initial read shows that they are needed."""
@@ -139,7 +151,7 @@ class ClusterObserver:
         secret, keys = live.get((SECRET.name, TLS)), live.get((CONFIG_MAP.name, TOKEN_KEYS))
         pair = apply.key_pair_in(secret)
         if not is_reusable(pair, self.authority(), apply.names_in_certificate(desired)):
-            return "the certificate must be reissued"
+            return CERTIFICATE_DRIFT
         document = str(((keys or {}).get("data") or {}).get("certs", ""))
         if keys is None or annotations_in(keys).get(KEYS_DIGEST) != system.digest_of(document):
             return "the token keys differ from the published ones"

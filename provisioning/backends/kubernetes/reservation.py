@@ -22,6 +22,7 @@ from provisioning.errors import NoCapacity, ReleaseUnavailable
 
 # An autoscaler needs a few minutes to add a machine.
 WAIT_SECONDS = 300.0
+SCHEDULING_SECONDS = 20.0
 # The kubelet tries a failed pull again after 10, 20 and 40 s.
 PULL_SECONDS = 90.0
 _COMPONENT = "reservation"
@@ -89,7 +90,7 @@ def _judge_wait(replacement: Replacement, pods: list[Pod], seconds: float) -> st
         )
     if any(pod.machine for pod in pods):
         return "The engine keeps serving while the region pulls its image."
-    if seconds < WAIT_SECONDS:
+    if seconds < (WAIT_SECONDS if any(replacement.growth) else SCHEDULING_SECONDS):
         return "The engine keeps serving while the region finds room for its restart."
     if not any(replacement.growth):
         return ""  # the region is too full for a placeholder, but the node fits into its own room

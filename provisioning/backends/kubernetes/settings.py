@@ -50,6 +50,7 @@ class KubernetesSettings:
         tags: image tags by release, for tags that differ from the release's version.
         values: the region's own chart values (scheduling, storage, edge, network policy).
         endpoint_port: the port on which the edge accepts gRPC clients.
+        checks_edge: a cluster is available only if this process can connect to it through the edge.
         store: the backup store, or None if the region has none.
         budget: the request limits per process.
     """
@@ -64,6 +65,7 @@ class KubernetesSettings:
     tags: Mapping[str, str] = field(default_factory=dict)
     values: Mapping[str, Any] = field(default_factory=dict)
     endpoint_port: int = 443
+    checks_edge: bool = False
     store: BackupStore | None = None
     budget: RequestBudget = RequestBudget()
 

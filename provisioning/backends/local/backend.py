@@ -13,18 +13,21 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
+from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
 from provisioning.backends.local.former import LocalFormerEngines
 from provisioning.backends.local.inventory import describe_resources, take_inventory
-from provisioning.backends.local.layout import RegionFolder
+from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
+from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
 from provisioning.spec import (
@@ -57,7 +60,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         missing = self._explain_missing(desired.release)
         return replace(
-            observe_cluster(desired, cluster, self._settings.address),
+            self._check_as_client(observe_cluster(desired, cluster, self._settings.address), desired, cluster),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
@@ -134,10 +137,13 @@ class LocalBackend:
 
     @translate_os_errors()
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`. Only records the fencing token: a local region never reports drift."""
+        """See `ClusterBackend`. The only drift in a local region is a certificate that must be reissued."""
         self._require_region()
-        with fence.acquire(self._region.cluster(desired.cluster_id), fencing_token):
-            pass
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            if any(map(find_running, cluster.nodes())):
+                starter = EngineStarter(desired, cluster, self._region, self._settings, fencing_token)
+                starter.renew_certificate(load_authority(self._settings.ca_cert, self._settings.ca_key))
 
     @translate_os_errors()
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -267,6 +273,18 @@ class LocalBackend:
         """See `ClusterBackend`. The generator may be closed. One process per region is enough."""
         self._require_region()
         return LocalWatch(self._region, report_age).run()
+
+    def _check_as_client(
+        self, observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder
+    ) -> ObservedCluster:
+        """Add what the management socket does not show. Any start renews the certificate too."""
+        is_up = observed.running and all(node.responds for node in observed.nodes)
+        if is_up and needs_renewal(KeyPairFiles(cluster.tls), desired, self._settings):
+            observed = replace(observed, drift=CERTIFICATE_DRIFT)
+        if not observed.available or observed.endpoint is None:
+            return observed
+        failure = find_client_failure(observed.endpoint.grpc, self._settings.ca_cert)
+        return replace(observed, client_failure=failure)
 
     def _explain_missing(self, release: DesiredRelease) -> str:
         """Return an error message if the release is not installed, otherwise an empty string."""

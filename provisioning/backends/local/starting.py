@@ -16,7 +16,7 @@ from typing import Any
 from common.errors import Permanent, Temporary
 from provisioning import layouts
 from provisioning.backends.engine.node import restore_from
-from provisioning.backends.engine.tls import load_authority
+from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.local import capacity
 from provisioning.backends.local.environment import build_environment
 from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, remove, write_json
@@ -27,7 +27,7 @@ from provisioning.backends.local.record import EngineRecord, find_running
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
-from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate
+from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.spec import DesiredCluster
 
@@ -78,6 +78,13 @@ class EngineStarter:
         with exclusive_lock(self.region.capacity_lock):
             capacity.reserve(self.desired, self.cluster, self.region, self.settings)
 
+    def renew_certificate(self, authority: Authority) -> None:
+        """Issue the cluster's certificate, unless it has one that lasts."""
+        owner = _account_of(self.settings.engine_user)
+        _make_folder(self.cluster.tls, 0o750, (os.geteuid(), owner[1]))
+        names = names_in_certificate(self.desired, self.settings)
+        ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=owner)
+
     @property
     def _has_data(self) -> bool:
         return self.cluster.has_data(self.desired.size.replication_factor)
@@ -124,9 +131,7 @@ class EngineStarter:
         shared_owner = os.geteuid(), engine_owner[1]
         _make_folder(self.cluster.path, 0o750, shared_owner)
         write_manifest(self.desired, self.cluster)
-        _make_folder(self.cluster.tls, 0o750, shared_owner)
-        names = list(dict.fromkeys(["localhost", self.settings.address, self.desired.host_name]))
-        ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=engine_owner)
+        self.renew_certificate(authority)
         reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
         if read_json(self.cluster.ports) != reservation:
             write_json(self.cluster.ports, reservation, is_durable=True)

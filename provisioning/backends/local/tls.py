@@ -5,8 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
+from common.errors import Permanent
+from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair, is_reusable, load_authority
 from provisioning.backends.local.files import write_atomically
+from provisioning.backends.local.settings import LocalSettings
+from provisioning.spec import DesiredCluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,10 +31,24 @@ class KeyPairFiles:
         return KeyPair(_read(self.chain), _read(self.key))
 
 
+def names_in_certificate(desired: DesiredCluster, settings: LocalSettings) -> list[str]:
+    """Return the names at which clients reach a cluster."""
+    return list(dict.fromkeys(["localhost", settings.address, desired.host_name]))
+
+
+def needs_renewal(files: KeyPairFiles, desired: DesiredCluster, settings: LocalSettings) -> bool:
+    """Return whether the certificate must be reissued, and this process could do that."""
+    try:
+        authority = load_authority(settings.ca_cert, settings.ca_key)
+    except Permanent:
+        return False
+    return not is_reusable(files.read(), authority, names_in_certificate(desired, settings))
+
+
 def ensure_certificate(
     files: KeyPairFiles, authority: Authority, names: list[str], *, owner: tuple[int, int] | None = None
 ) -> None:
-    """Write a new chain and key unless the current ones are reusable. The engine loads them at startup.
+    """Write a new chain and key unless the current ones are reusable. A running engine picks them up.
 
     Only `owner` (uid, gid) can read the key.
     """

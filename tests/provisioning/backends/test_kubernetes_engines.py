@@ -9,6 +9,7 @@ import pytest
 
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes import reservation
+from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.errors import NoCapacity, ReleaseUnavailable
 from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
@@ -93,10 +94,13 @@ def test_clients_can_connect_again_after_drift_is_repaired(harness: KubernetesHa
     assert eventually(is_reached)
     harness.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
     assert eventually(lambda: not is_reached())
+    checking = KubernetesBackend(replace(harness.settings, checks_edge=True))
+    assert "accepts no connections" in checking.observe(cluster).client_failure
 
     repair(harness, cluster)
 
     assert eventually(is_reached)
+    assert not checking.observe(cluster).client_failure
     assert harness.pod_uids(cluster) == before
 
 

@@ -2,14 +2,20 @@
 
 import signal
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 
 import psutil
 import pytest
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from django.conf import settings
 from joserfc.jwk import ECKey
 
+from provisioning import conditions, planner
+from provisioning.backends.engine import tls
 from provisioning.backends.local import status
 from provisioning.backends.local.environment import VIEW_MEMORY_MIB
+from provisioning.backends.local.files import write_atomically
+from provisioning.backends.local.tls import KeyPairFiles, names_in_certificate
 from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
 from tests.engine_releases import CURRENT_RELEASE
@@ -62,6 +68,34 @@ def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatc
     assert harness.backend.observe(restored).data is TaskState.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
     assert not harness.backend.observe(cluster).available
+
+
+def test_a_certificate_is_renewed_while_the_node_runs(harness, cluster):
+    node = harness.start(cluster).process
+    await_observed(harness.backend, cluster, lambda observed: observed.available)
+    files, names = KeyPairFiles(harness.folder(cluster).tls), names_in_certificate(cluster, harness.settings)
+    authority = tls.load_authority(harness.settings.ca_cert, harness.settings.ca_key)
+
+    for age_days, reason in ((300, "PartitionsHealthy"), (400, "ClientsCannotConnect")):
+        key = load_pem_private_key(files.key.read_bytes(), None)
+        old = tls.issue_certificate(key, names, authority, datetime.now(UTC) - timedelta(days=age_days))
+        write_atomically(files.chain, old.public_bytes(Encoding.PEM))
+        observed = harness.backend.observe(cluster)
+        assert reason in {it.reason for it in conditions.derive(cluster, observed, None, deletion_requested=False)}
+        assert planner.next_action(cluster, observed) == planner.RepairDrift()
+
+        harness.backend.repair(cluster, fencing_token=harness.next_token())
+
+        observed = harness.backend.observe(cluster)
+        assert (observed.drift, observed.client_failure, node.is_alive()) == ("", "", True)
+
+
+def test_a_certificate_that_ends_with_its_authority_is_not_renewed_over_and_over(harness, monkeypatch):
+    monkeypatch.setattr(tls, "LIFETIME", timedelta(days=30_000))
+    monkeypatch.setattr(tls, "RENEW_BELOW", timedelta(days=10_000))
+    authority = tls.load_authority(harness.settings.ca_cert, harness.settings.ca_key)
+
+    assert tls.is_reusable(tls.ensure_key_pair(tls.KeyPair(b"", b""), authority, ["a"]), authority, ["a"])
 
 
 def test_low_disk_space_is_reported(harness, cluster):

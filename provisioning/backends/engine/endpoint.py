@@ -1,0 +1,64 @@
+"""Connect to a cluster's endpoint as its clients do."""
+
+from __future__ import annotations
+
+import ssl
+from contextlib import ExitStack
+from functools import lru_cache
+from pathlib import Path
+
+from urllib3.connection import HTTPSConnection
+from urllib3.exceptions import HTTPError
+
+from provisioning import trust
+
+_CHECK_SECONDS = 2.0
+UNREACHABLE = "The engine runs, but its address accepts no connections. An operator must check the way to it."
+
+
+def connect(address: str, *, authority: str, seconds: float) -> HTTPSConnection:
+    """Return a verified connection to host:port. Raises `OSError` or urllib3's `HTTPError`."""
+    host, _, port = address.rpartition(":")
+    # These names mean this machine (RFC 6761). gRPC and curl know that, but many system resolvers do not.
+    is_local = f".{host}".endswith(".localhost")
+    connection = HTTPSConnection("127.0.0.1" if is_local else host, int(port), timeout=seconds, server_hostname=host)
+    with ExitStack() as on_error:
+        on_error.callback(connection.close)
+        connection.ssl_context = _tls_context(authority)
+        connection.connect()
+        on_error.pop_all()
+    return connection
+
+
+def find_client_failure(address: str, authority_file: Path) -> str:
+    """Return why clients cannot connect to an engine that reports itself healthy, or ""."""
+    if not (authority := trust.read_certificates(authority_file)):
+        return ""
+    # One connection may reach a node that is just stopping.
+    return _try_to_connect(address, authority) and _try_to_connect(address, authority)
+
+
+def describe_rejection(reason: str) -> str:
+    """Return the message for a certificate that clients reject."""
+    return f"Clients reject the engine's certificate: {reason}. If this lasts, an operator must act."
+
+
+def _try_to_connect(address: str, authority: str) -> str:
+    try:
+        connect(address, authority=authority, seconds=_CHECK_SECONDS).close()
+    except ssl.SSLCertVerificationError as error:
+        return describe_rejection(error.verify_message.rstrip("."))
+    except TimeoutError:
+        return ""  # it has accepted the connection, and is too busy for a prompt handshake
+    except (OSError, HTTPError):
+        return UNREACHABLE
+    return ""
+
+
+@lru_cache(maxsize=2)
+def _tls_context(authority: str) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # The installation's authority may be an intermediate one of the company's.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.load_verify_locations(cadata=authority)
+    return context
