@@ -261,6 +261,15 @@ class ObservedNode:
 
 
 @dataclass(frozen=True, slots=True)
+class NodeExit:
+    """An exit that Flowplane did not request. `run` tells it from the node's other exits."""
+
+    node_id: int
+    run: str
+    cause: str
+
+
+@dataclass(frozen=True, slots=True)
 class ObservedCluster:
     """The observed state of one cluster.
 
@@ -292,6 +301,7 @@ class ObservedCluster:
         restarts: how often the engine was started, for detecting a crash loop.
         failed_starts: how often the engine has exited, in regions that restart it automatically; 0 while it runs.
         last_exit: a message about the last unexpected exit, or "".
+        exits: the exits that the region still shows, at most one for each node.
     """
 
     exists: bool = False
@@ -318,6 +328,7 @@ class ObservedCluster:
     restarts: int = 0
     failed_starts: int = 0
     last_exit: str = ""
+    exits: tuple[NodeExit, ...] = ()
 
     @property
     def running(self) -> bool:

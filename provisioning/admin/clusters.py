@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
+from datetime import datetime
 from typing import Any, cast
 from uuid import UUID
 
@@ -164,6 +165,7 @@ class ClusterAdmin(OperatorAdmin):
         "created_at",
         "phase",
         "condition_table",
+        "exit_table",
         "former_engine",
         "generations",
         "owner",
@@ -173,7 +175,21 @@ class ClusterAdmin(OperatorAdmin):
         "has_served",
     )
     fieldsets = (
-        (None, {"fields": ("id", "organization", "owner", "related", "phase", "condition_table", "former_engine")}),
+        (
+            None,
+            {
+                "fields": (
+                    "id",
+                    "organization",
+                    "owner",
+                    "related",
+                    "phase",
+                    "condition_table",
+                    "exit_table",
+                    "former_engine",
+                )
+            },
+        ),
         (
             "Desired state",
             {"fields": ("lifecycle", "stage", "region", "size", "channel", "release", "partitions")},
@@ -273,6 +289,16 @@ class ClusterAdmin(OperatorAdmin):
     def condition_table(self, row: Cluster) -> SafeString:
         """Return a table of the conditions and their messages."""
         return status.condition_table(row)
+
+    @admin.display(description="unexpected exits")
+    def exit_table(self, row: Cluster) -> str:
+        """Return the nodes' latest exits, newest first, with the times at which they were noticed."""
+        exits = (
+            (f"{datetime.fromisoformat(entry['at']):%Y-%m-%d %H:%M:%S}", entry["node_id"], entry["cause"])
+            for entry in reversed(row.exits)
+        )
+        rows = format_html_join("", "<tr><td>{} UTC</td><td>Node {}</td><td>{}</td></tr>", exits)
+        return format_html("<table>{}</table>", rows) if rows else "None"
 
     @admin.display
     def owner(self, row: Cluster) -> str:

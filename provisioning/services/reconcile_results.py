@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
@@ -35,6 +35,8 @@ from provisioning.spec import Lifecycle, ObservedCluster, TaskState
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
+
+MAX_EXITS = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +166,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         "failures": row.failures + 1 if result.error_code else 0,
         "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
         "observed_at": inputs.now,
+        "exits": _with_new_exits(inputs, observed),
     }
     if not result.error_code:
         fields["observed_generation"] = row.spec_generation
@@ -188,6 +191,15 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
+
+
+def _with_new_exits(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> list[dict[str, Any]]:
+    """Return the cluster's latest exits. One that the region still shows is kept, or it would be recorded again."""
+    shown = {found.run: found for found in (observed.exits if observed else ())}
+    known = {entry["run"] for entry in inputs.row.exits}
+    new = [{**asdict(found), "at": inputs.now.isoformat()} for run, found in shown.items() if run not in known]
+    entries = [*inputs.row.exits, *new]
+    return [*(entry for entry in entries[:-MAX_EXITS] if entry["run"] in shown), *entries[-MAX_EXITS:]]
 
 
 def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is_start: bool) -> dict[str, Any]:

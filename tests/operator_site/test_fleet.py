@@ -16,6 +16,7 @@ from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
+from provisioning.services.reconcile_results import MAX_EXITS
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent
 from tests.engine_releases import LATER_RELEASE
@@ -169,3 +170,12 @@ def test_preview_shows_last_recorded_action_without_kubernetes_permissions(site,
     assert "no worker has observed" in page(site, "provisioning_cluster_preview", cluster.pk)
     reconcile_now(cluster)
     assert "could not observe the cluster either" in page(site, "provisioning_cluster_preview", cluster.pk)
+
+
+def test_a_clusters_page_lists_each_of_its_latest_exits_once(site, region, cluster):
+    reconcile_until_idle(cluster)
+    for kills, listed in ((2, 2), (MAX_EXITS, MAX_EXITS)):
+        for _ in range(kills):
+            region.kill(cluster.pk)
+            reconcile_now(cluster, 2)
+        assert page(site, "provisioning_cluster_change", cluster.pk).count("It was killed.") == listed

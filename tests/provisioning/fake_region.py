@@ -21,6 +21,7 @@ from provisioning.spec import (
     DesiredCluster,
     DesiredRelease,
     Endpoint,
+    NodeExit,
     ObservedCluster,
     ObservedNode,
     ObservedUsage,
@@ -54,6 +55,7 @@ class FakeCluster:
     address: str = ""
     starts: int = 0
     last_exit: str = ""
+    exits: tuple[NodeExit, ...] = ()
     manifest: Mapping[str, str] = field(default_factory=dict)
     drift: str = ""
     damage: str = ""
@@ -139,6 +141,7 @@ class FakeRegion:
             age_seconds=self.age_seconds,
             restarts=cluster.starts,
             last_exit=cluster.last_exit,
+            exits=cluster.exits,
             damage=cluster.damage
             if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
             else "",
@@ -332,6 +335,7 @@ class FakeRegion:
         """Simulate a node crash."""
         target = self.clusters[cluster_id].nodes[node]
         target.running, target.healthy = False, False
+        self.clusters[cluster_id].exits = (NodeExit(node, str(self.starts), "It was killed."),)
 
     def is_running(self, cluster_id: UUID) -> bool:
         """Return whether any node of the cluster is running."""

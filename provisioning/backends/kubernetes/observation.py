@@ -21,7 +21,7 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState, TaskState
+from provisioning.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, ReleaseState, TaskState
 
 # On some networks the API server cannot reach pods. A pod that has been ready this long counts as healthy anyway.
 TRUST_READINESS_SECONDS = 30.0
@@ -80,7 +80,7 @@ class Observation:
             return absent
         pods = self._workload.pods
         (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
-        exits = ((node_id, pod.explain_termination()) for node_id, pod in pods.items())
+        exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
         healthy_partitions = max(map(self._count_healthy_partitions, self._pods), default=0)
         return replace(
             absent,
@@ -105,6 +105,7 @@ class Observation:
             restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
             failed_starts=max((pod.restarts + 1 for pod in pods.values() if pod.exit_status), default=0),
             last_exit=choose_message(self._desired.size, exits),
+            exits=tuple(NodeExit(node_id, pods[node_id].last_run, cause) for node_id, cause in exits if cause),
         )
 
     @property

@@ -135,6 +135,11 @@ class Pod:
         return {}
 
     @property
+    def last_run(self) -> str:
+        """An id of the process that exited last."""
+        return f"{self.uid}/{self.last_termination.get('finishedAt', '')}"
+
+    @property
     def exit_status(self) -> int:
         """The node's last exit status, or 0 if it is running again or the pod is terminating."""
         return 0 if self.is_engine_up or self.is_stopping else int(self.last_termination.get("exitCode", 0))

@@ -18,10 +18,13 @@ import pwd
 import signal
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
 FAILURE_BYTES = 4096
+EARLIER_LOG = "earlier.log"
+EARLIER_LOG_BYTES = 4 * 1024 * 1024
 
 
 def main() -> int:
@@ -105,11 +108,32 @@ def _drop_privileges(user: str | None) -> None:
 
 def _redirect(console: str) -> None:
     """Redirect output to the console log. Runs after privileges are dropped, and follows no symlink."""
+    # A full disk must not keep the engine from starting.
+    with contextlib.suppress(OSError):
+        _keep_log(Path(console))
     devnull = os.open(os.devnull, os.O_RDONLY)
     output = os.open(console, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600)
     os.dup2(devnull, 0)
     os.dup2(output, 1)
     os.dup2(output, 2)
+
+
+def _keep_log(console: Path) -> None:
+    """Append the last run's output to that of the earlier ones. One file by size outlasts a crash loop's many runs."""
+    if not (output := _read_end(console)):
+        return
+    earlier, draft = console.with_name(EARLIER_LOG), console.with_name(f".{EARLIER_LOG}")
+    mark = time.strftime("--- restarted at %Y-%m-%dT%H:%M:%SZ\n", time.gmtime()).encode()
+    with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600), "wb") as file:
+        file.write((_read_end(earlier) + output + mark)[-EARLIER_LOG_BYTES:])
+    draft.replace(earlier)
+
+
+def _read_end(path: Path) -> bytes:
+    with contextlib.suppress(FileNotFoundError), os.fdopen(os.open(path, os.O_RDONLY | os.O_NOFOLLOW), "rb") as file:
+        file.seek(max(0, os.fstat(file.fileno()).st_size - EARLIER_LOG_BYTES))
+        return file.read(EARLIER_LOG_BYTES)
+    return b""
 
 
 if __name__ == "__main__":

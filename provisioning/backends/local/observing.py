@@ -22,7 +22,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.status import find_report
-from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, TaskState
+from provisioning.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
 
 DATA_MISSING = (
     "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "
@@ -47,6 +47,7 @@ class _NodeState:
     last_exit: str = ""
     age_seconds: float = 0.0
     is_damaged: bool = False
+    exit: NodeExit | None = None
 
 
 def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
@@ -84,6 +85,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         attention=next((state.attention for state in states if state.node.node_id == VIEW_NODE), None),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
+        exits=tuple(state.exit for state in states if state.exit),
         endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
@@ -133,9 +135,11 @@ def _observe_exited(
     is_current = node.has_desired_data and record.release == desired.release.version
     status = read_exit_status(folder) if is_current else 0
     failure = explain_failed_restore(status)
+    cause, was_requested = record.describe_exit(folder), record.stopping_seconds(folder) is not None
     return _NodeState(
         node,
-        last_exit=record.describe_exit(folder),
+        last_exit=cause,
+        exit=None if was_requested else NodeExit(node.node_id, f"{record.process.pid}/{record.starts}", cause),
         is_damaged=status == DAMAGED_EXIT,
         data=TaskState.FAILED if failure else TaskState.DONE,
         data_detail=failure,
