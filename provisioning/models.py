@@ -113,6 +113,7 @@ class Region(models.Model):
             unreachable_since=self.unreachable_since,
             cluster_count=self.cluster_count,
             max_clusters=self.max_clusters,
+            releases=self.installed_releases,
         )
 
     @property

@@ -117,6 +117,7 @@ def sync_region_records() -> None:
             if stale_database.detect_stale(region, response):
                 logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
             sequences[region.slug] = response.get("beat")
+            regions.record_releases(region, executor.backend_of(region.slug, region.backend).installed_releases())
     sequence = stale_database.advance_sequence()
     # Never overwrite a record we could not read: it may be the only proof that this database is stale.
     behind = [region for region in _writable_regions() if sequences.get(region.slug, sequence) != sequence]

@@ -25,6 +25,7 @@ class RegionCapacity:
         draining_since, maintenance_since, unreachable_since: None unless the region is in that state.
         cluster_count: clusters in any state. A deleted cluster counts until all its resources are gone.
         max_clusters: the limit; None if there is none.
+        releases: the installed engine releases; None if they are unknown, or fetched on demand.
     """
 
     slug: str
@@ -35,6 +36,11 @@ class RegionCapacity:
     unreachable_since: datetime | None = None
     cluster_count: int = 0
     max_clusters: int | None = None
+    releases: Sequence[str] | None = None
+
+    def has_release(self, version: str) -> bool:
+        """Return whether the region can run a release, as far as that is known."""
+        return self.releases is None or version in self.releases
 
     @property
     def has_room(self) -> bool:

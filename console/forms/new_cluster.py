@@ -58,9 +58,11 @@ class ClusterForm(forms.Form):
     def __init__(self, *args: Any, catalogue: Any, source: CopySource | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         compatible = _SourceFilter(source)
-        self._set_choices("region", _region_choices(catalogue.regions))
+        self._set_choices("region", _region_choices(list(filter(compatible.region, catalogue.regions))))
         self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
+        if source and source.cluster.required_labels:
+            self.fields["region"].help_text = f"The original requires {', '.join(source.cluster.required_labels)}."
         for name, value in compatible.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
@@ -121,6 +123,9 @@ class _SourceFilter:
             "region": original.region_id,
             **self._source.hidden,
         }
+
+    def region(self, region: Any) -> bool:
+        return self._source is None or set(self._source.cluster.required_labels) <= set(region.labels)
 
     def size(self, size: Any) -> bool:
         return self._source is None or size.partitions == self._source.partitions

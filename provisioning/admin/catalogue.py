@@ -94,7 +94,10 @@ class RegionAdmin(CatalogueAdmin):
 
     def get_readonly_fields(self, request: HttpRequest, obj: Any = None) -> tuple[str, ...]:
         """Add the computed status fields for an existing region."""
-        return (*super().get_readonly_fields(request, obj), *(("state", "utilization", "last_response") if obj else ()))
+        return (
+            *super().get_readonly_fields(request, obj),
+            *(("state", "utilization", "last_response", "installed_releases") if obj else ()),
+        )
 
     def is_in_use(self, row: Any) -> bool:
         """Also count open orphans, which can only be removed through the same backend."""

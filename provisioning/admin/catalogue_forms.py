@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from provisioning import layouts
 from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, data_format_of, is_domain
-from provisioning.models import Channel, Release
+from provisioning.models import Channel, Cluster, Region, Release
 from provisioning.spec import is_managed, version_order
 from tenants.admin.base import ChangeForm
 
@@ -32,12 +32,17 @@ class RegionForm(AvailabilityForm):
     availability_field = "is_open"
 
     def clean(self) -> None:
-        """Check the slug, domain and backend."""
+        """Check the slug, domain, labels and backend."""
         super().clean()
         if self.changes("slug") and not DNS_LABEL.fullmatch(self.value_of("slug")):
             self.refuse("slug", "Use lower-case letters and digits, with hyphens only between them, such as eu-west-1.")
         if self.must_check("domain") and not is_domain(self.value_of("domain")):
             self.refuse("domain", INVALID_DOMAIN_MESSAGE)
+        if self.changes("labels"):
+            clusters = Cluster.objects.live().filter(region=self.instance.pk)
+            for label in sorted(set(self.instance.labels) - set(self.value_of("labels"))):
+                if count := clusters.filter(required_labels__contains=[label]).count():
+                    self.refuse("labels", f"{label} is required by {count} of this region’s clusters. Drain it first.")
         if self.changes("backend") and self.value_of("backend") == "local":
             self.refuse(
                 "backend",
@@ -133,3 +138,7 @@ class ChannelForm(ChangeForm):
             self.refuse(
                 "default_release", f"{default} is not available. Choose an available release of Flowplane’s engine."
             )
+        elif is_new:
+            regions = Region.objects.filter(is_open=True, draining_since=None).order_by("slug")
+            if lacking := ", ".join(region.slug for region in regions if not region.capacity.has_release(default.pk)):
+                self.refuse("default_release", f"{default} is not installed in: {lacking}. Install it there first.")

@@ -192,7 +192,7 @@ class ClusterAdmin(OperatorAdmin):
         ),
         (
             "Desired state",
-            {"fields": ("lifecycle", "stage", "region", "size", "channel", "release", "partitions")},
+            {"fields": ("lifecycle", "stage", "region", "required_labels", "size", "channel", "release", "partitions")},
         ),
         (
             "Upgrades and restores",

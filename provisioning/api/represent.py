@@ -33,6 +33,7 @@ def cluster(view: ClusterDetail) -> dict[str, Any]:
         "name": row.name,
         "stage": row.stage,
         "region": row.region_id,
+        "labels": row.required_labels,
         "plan_type": row.size_id,
         "channel": row.channel_id,
         "release": row.release_id,
@@ -225,6 +226,7 @@ def catalogue(options: Catalogue, offers: SizeOffers) -> dict[str, Any]:
                 "slug": region.slug,
                 "name": region.name,
                 "labels": region.labels,
+                "releases": region.installed_releases,
                 "maintenance_since": region.maintenance_since,
                 "silent_since": region.unreachable_since,
             }

@@ -72,7 +72,7 @@ class ClusterCreation(StrictSerializer):
         child=serializers.CharField(max_length=_MAX_TEXT),
         required=False,
         default=list,
-        help_text="Labels that the region must have, such as country=de.",
+        help_text="Labels that the region must have, such as country=de. A copy also gets its original's.",
     )
     plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
     channel = serializers.CharField(max_length=_MAX_TEXT)
@@ -280,6 +280,9 @@ class ClusterSchema(serializers.Serializer[Any]):
     lifecycle = serializers.ChoiceField(choices=[item.value for item in Lifecycle])
     phase = serializers.ChoiceField(
         choices=[item.value for item in Phase], help_text="For display only. Do not branch on it."
+    )
+    labels = serializers.ListField(
+        child=serializers.CharField(), help_text="Labels that its region, and that of each copy, must have."
     )
     is_protected = serializers.BooleanField()
     delete_after = serializers.DateTimeField(allow_null=True)
@@ -501,6 +504,9 @@ class RegionSchema(serializers.Serializer[Any]):
     name = serializers.CharField()
     labels = serializers.ListField(
         child=serializers.CharField(), help_text="The region's properties, such as country=de."
+    )
+    releases = serializers.ListField(
+        child=serializers.CharField(), allow_null=True, help_text="The only releases that it can run; null for any."
     )
     maintenance_since = serializers.DateTimeField(
         allow_null=True, help_text="When maintenance started. Changes are accepted and wait until it ends."

@@ -56,6 +56,9 @@ class ClusterBackend(Protocol):
     def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
         """Ask a node for its cluster's started instances. Return None if it is not running or not ready."""
 
+    def installed_releases(self) -> Sequence[str] | None:
+        """Return the releases that this process can start, or None if they are fetched on demand. Makes no request."""
+
     def prepare(self, release: DesiredRelease) -> None:
         """Start to fetch, verify and unpack a release in this region. `observe` reports the progress."""
 

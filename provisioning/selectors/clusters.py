@@ -246,14 +246,17 @@ def _cluster_detail(row: Cluster) -> ClusterDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     # Only one upgrade or downgrade can be in progress.
     may_move = not row.previous_release_id and is_managed(row.release_id)
+    has_release = row.region.capacity.has_release
     return ClusterDetail(
         row,
         situation=situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind),
         phase=phase_of(row),
         conditions=conditions.from_json(row.conditions),
         current_operation_id=annotated.open_operation_id,
-        upgrades=sorted(annotated.upgrades, key=version_order) if may_move else (),
-        downgrades=sorted(annotated.downgrades, key=version_order, reverse=True) if may_move else (),
+        upgrades=sorted(filter(has_release, annotated.upgrades), key=version_order) if may_move else (),
+        downgrades=sorted(filter(has_release, annotated.downgrades), key=version_order, reverse=True)
+        if may_move
+        else (),
         backed_up_at=annotated.backed_up_at,
         last_drill=annotated.last_drill,
         former_engine=former_engine_of(row, annotated.former_backups),

@@ -104,6 +104,7 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         "drill": "yes" if row.drill_of_id else "",
         # Absent when off, so that the manifests of existing clusters stay as they are.
         **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
+        **({"labels": " ".join(row.required_labels)} if row.required_labels else {}),
     }
 
 

@@ -30,7 +30,10 @@ def catalogue() -> Catalogue:
     sizes = Size.objects.filter(is_offered=True).order_by("nodes", "memory_mib", "slug")
     supported = [size for size in sizes if not layouts.refusal_reason(size)]
     releases = Release.objects.filter(is_offered=True, version__startswith=MANAGED_RELEASES)
-    channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", releases))
+    installed = releases
+    if open_regions and all(region.installed_releases is not None for region in open_regions):
+        installed = releases.filter(pk__in={it for region in open_regions for it in region.installed_releases or ()})
+    channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", installed))
     return Catalogue(
         regions=open_regions,
         sizes=supported,

@@ -84,6 +84,8 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
     insert(row)
     visible = ("name", "stage", "region", "size", "release")
     changes = {audit.key_of(row, name): [None, row.serializable_value(name)] for name in visible}
+    if row.required_labels:
+        changes["required_labels"] = [None, row.required_labels]
     if row.archive_days:
         changes["archive_days"] = [None, row.archive_days]
     if row.data_source is not None:

@@ -16,7 +16,7 @@ from provisioning.enums import OperationKind, Stage, StepKind
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
-from provisioning.services.region_choice import require_capacity
+from provisioning.services.region_choice import require_capacity, require_labels_of
 from provisioning.services.validation import simulate_creation
 from provisioning.spec import Lifecycle
 from tenants import audit
@@ -49,6 +49,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     locked = rows.select_for_update(of=("self",), no_key=True)
     backup = locked.select_related("cluster__size", "cluster__region", "release").get()
     policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, read.load_backup_situation(backup)))
+    require_labels_of(backup, backup.cluster.region)
     row = _build_copy(backup)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     row.save(force_insert=True)
@@ -66,6 +67,7 @@ def _build_copy(backup: Backup) -> Cluster:
         name=f"drill {uuid4().hex}",
         stage=Stage.TEST.value,
         region_id=source.region_id,
+        required_labels=source.required_labels,
         size=source.size,
         channel_id=source.channel_id,
         release=backup.release,

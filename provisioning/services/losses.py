@@ -19,9 +19,12 @@ RESTORE_WARNINGS = (
     "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now. No backup has them, so they "
     "do not come back if they were deleted or node 0 has lost its disk. Sources do not read their records again.",
 )
-COPY_WARNINGS = (
+NOT_COPIED = (
     "A copy has none of the original’s finished instances, outside events, monitors, webhooks, exports and Kafka "
-    "sources. Set up what you need again before you delete the original.",
+    "sources. What is still needed must be set up again before the original is deleted."
+)
+COPY_WARNINGS = (
+    NOT_COPIED,
     _RUNNING_INSTANCES,
     "The copy has its own address, and starts without credentials, a backup schedule and alert mails.",
 )

@@ -344,6 +344,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
             name=_free_name(organization, str(manifest["name"])),
             stage=manifest["stage"],
             region_id=entry.region_id,
+            required_labels=str(manifest.get("labels", "")).split(),
             size=Size.objects.get(pk=manifest["plan_type"]),
             channel=Channel.objects.get(pk=manifest["channel"]),
             release=Release.objects.get(pk=manifest["release"]),

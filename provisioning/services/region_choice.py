@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import cache
 from typing import Any
 from uuid import UUID
@@ -10,7 +11,7 @@ from provisioning import placement, sql
 from provisioning import selectors as read
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
-from provisioning.spec import ClusterRequest
+from provisioning.spec import ClusterRequest, version_order
 
 _CATALOGUE_MODELS = (("region", Region), ("size", Size), ("channel", Channel), ("release", Release))
 
@@ -20,7 +21,47 @@ def _lookup_statement() -> str:
     return sql.catalogue_statement(sql.columns_of(_CATALOGUE_MODELS))
 
 
-def resolve_request(request: ClusterRequest, organization_id: UUID) -> list[Any]:
+def with_inherited_labels(request: ClusterRequest, organization_id: UUID) -> ClusterRequest:
+    """Check the request's labels, and add those of a copy's original, which may be deleted."""
+    _require_labels(request)
+    inherited = None
+    if request.from_backup:
+        rows = Backup.objects.for_organization(organization_id).filter(pk=request.from_backup)
+        inherited = rows.values_list("cluster__required_labels", flat=True).first()
+    return replace(request, labels=tuple(sorted({*request.labels, *(inherited or ())})))
+
+
+def require_labels_of(backup: Backup, region: Region) -> None:
+    """Raise `InvalidSpec` unless a region may get this backup's data."""
+    if missing := sorted(set(backup.cluster.required_labels) - set(region.labels)):
+        raise InvalidSpec(
+            f"The backup’s cluster requires {', '.join(missing)}, which the region “{region.slug}” lacks. Create a "
+            "cluster from the backup instead.",
+            field="backup",
+        )
+
+
+def require_release(region: Region, version: str) -> None:
+    """Raise `InvalidSpec` if the region is known to lack a release."""
+    if not region.capacity.has_release(version):
+        raise InvalidSpec(
+            f"The region “{region.slug}” does not have release {version}. Choose another, or ask an operator to "
+            "install it.",
+            field="release",
+        )
+
+
+def default_release_in(region: Region, channel: Channel) -> Release:
+    """Return the channel's default or, if the region lacks that, the latest earlier release that it has."""
+    default = channel.default_release
+    if region.capacity.has_release(default.pk):
+        return default
+    installed = channel.releases.filter(is_offered=True, pk__in=region.installed_releases or ())
+    earlier = (release for release in installed if version_order(release.pk) < version_order(default.pk))
+    return max(earlier, key=lambda release: version_order(release.pk), default=default)
+
+
+def resolve_request(request: ClusterRequest, organization_id: UUID, *, prefers_source: bool) -> list[Any]:
     """Return the locked region and the requested size, channel and release.
 
     An unknown size, channel or release is None, and the caller reports the error. One prepared statement, or two when
@@ -30,18 +71,18 @@ def resolve_request(request: ClusterRequest, organization_id: UUID) -> list[Any]
     order.
 
     Raises:
-        InvalidSpec: a label is malformed, or the region is unknown, lacks a label, or accepts no new clusters.
+        InvalidSpec: the region is unknown, lacks a label, or accepts no new clusters.
         NoRegionAvailable: the region is full, or no region matches.
     """
-    _require_labels(request)
     if request.region:
         found = _resolve_in_region(request, request.region)
         _require_eligible(found[0], request)
         return found
-    source = _region_of(request.from_backup, organization_id) if request.from_backup and not request.labels else None
+    source = _region_of(request.from_backup, organization_id) if request.from_backup and prefers_source else None
     if source is not None:
         found = _resolve_in_region(request, source)
-        if not placement.exclusion_reason(found[0].capacity):
+        has_release = not request.release or found[0].capacity.has_release(request.release)
+        if has_release and not placement.exclusion_reason(found[0].capacity, request.labels):
             return found
     return _resolve_in_best_region(request)
 
@@ -50,12 +91,26 @@ def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
     """Resolve the request in the least utilized region. Choose again if it filled up before it was locked."""
     while True:
         capacities = [region.capacity for region in read.regions()]
-        best = placement.choose_region(capacities, request.labels)
+        able = _with_release(capacities, request)
+        best = placement.choose_region(able, request.labels) or placement.choose_region(capacities, request.labels)
         if best is None:
             raise NoRegionAvailable(placement.explain_no_region(capacities, request.labels), field="region")
         found = _resolve_in_region(request, best.slug)
         if not placement.exclusion_reason(found[0].capacity, request.labels):
             return found
+
+
+def _with_release(regions: list[placement.RegionCapacity], request: ClusterRequest) -> list[placement.RegionCapacity]:
+    """Return the regions that have the release that the request names or implies. A query only if they may differ."""
+    if len(regions) < 2 or all(region.releases is None for region in regions):
+        return regions
+    implied = (
+        Backup.objects.filter(pk=request.from_backup).values_list("release", flat=True)
+        if request.from_backup
+        else Channel.objects.filter(pk=request.channel.replace("\0", "")).values_list("default_release", flat=True)
+    )
+    version = request.release or implied.first() or ""
+    return [region for region in regions if region.has_release(version)]
 
 
 def _resolve_in_region(request: ClusterRequest, slug: str) -> list[Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
@@ -16,6 +17,7 @@ from provisioning import selectors as read
 from provisioning.enums import BackupState, Phase, label_of
 from provisioning.models import IS_MANAGED, Backup, Cluster, Region
 from provisioning.services import drills
+from provisioning.services.losses import NOT_COPIED
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.spec import Lifecycle, is_managed
 from tenants import audit
@@ -144,6 +146,12 @@ def _extend_rollout_deadlines(region: Region, since: datetime, *, until: datetim
         rolling_out.update(rollout_deadline=F("rollout_deadline") + lost)
 
 
+def record_releases(region: Region, installed: Sequence[str] | None) -> None:
+    """Record which releases a region has, because the web process cannot see that. It writes only a change."""
+    if installed != region.installed_releases:
+        Region.objects.filter(pk=region.pk).update(installed_releases=installed)
+
+
 def record_unreachable(slug: str, reason: str) -> None:
     """Record that a region did not respond, and why. One or two statements."""
     rows, reason = Region.objects.filter(pk=slug), reason[:300]
@@ -176,11 +184,12 @@ def list_relocations(region: Region, limit: int) -> list[Relocation]:
     rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "size")
     rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
     others = [other.capacity for other in read.regions() if other.pk != region.pk]
-    targets = ", ".join(capacity.slug for capacity in others if not placement.exclusion_reason(capacity))
-    return [_build_relocation(row, targets) for row in rows[:limit]]
+    return [_build_relocation(row, others) for row in rows[:limit]]
 
 
-def _build_relocation(row: Cluster, targets: str) -> Relocation:
+def _build_relocation(row: Cluster, others: Sequence[placement.RegionCapacity]) -> Relocation:
+    usable = (other for other in others if other.has_release(row.release_id))
+    targets = ", ".join(other.slug for other in usable if not placement.exclusion_reason(other, row.required_labels))
     backed_up_at: datetime | None = row.backed_up_at  # type: ignore[attr-defined]
     return Relocation(row, read.phase_of(row), backed_up_at, _relocation_instructions(row, backed_up_at, targets))
 
@@ -196,11 +205,15 @@ def _relocation_instructions(row: Cluster, backed_up_at: datetime | None, target
     if not settings.BACKUP_STORE:
         return "The owner must delete it. It cannot be moved: this installation has no backup store."
     if not targets:
-        return "It cannot be moved until another region accepts new clusters."
+        needs = ", ".join([*row.required_labels, f"release {row.release_id}"])
+        return f"It cannot be moved until another region accepts new clusters. That region must have {needs}."
     if backed_up_at is None:
         resume = "resume it, " if row.lifecycle == Lifecycle.SUSPENDED else ""
-        return f"The owner must {resume}back it up, create a cluster from the backup in {targets}, and delete this one."
+        return (
+            f"The owner must {resume}back it up, create a cluster from the backup in {targets}, and delete this one. "
+            f"{NOT_COPIED}"
+        )
     return (
         f"The owner must stop its job workers, take a new backup, create a cluster from it in {targets}, and delete "
-        f"this one. The latest backup lacks everything after {placement.format_minute(backed_up_at)}."
+        f"this one. The latest backup lacks everything after {placement.format_minute(backed_up_at)}. {NOT_COPIED}"
     )

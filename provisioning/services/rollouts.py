@@ -37,7 +37,12 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
             return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
         case OperationKind.RESTORE_BACKUP:
             # Only changed fields are recorded. The source is absent if the same backup was restored twice.
-            names = {"data_epoch": "timeline", "data_source": "data_source_id", "lifecycle": "lifecycle"}
+            names = {
+                "data_epoch": "timeline",
+                "data_source": "data_source_id",
+                "lifecycle": "lifecycle",
+                "required_labels": "required_labels",
+            }
             return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
         case _:
             return {

@@ -79,22 +79,29 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     refuse_if_in_arrears(actor.organization)
     # Lock the organization before any region or backup, in the same order as restore tests.
     lock_organization(actor.organization)
-    region, size, channel, release = region_choice.resolve_request(request, actor.organization)
+    placed = region_choice.with_inherited_labels(request, actor.organization)
+    region, size, channel, release = region_choice.resolve_request(
+        placed, actor.organization, prefers_source=not request.labels
+    )
     row = Cluster(
         organization_id=actor.organization,
         name=clean_name(request.name),
         stage=parse_stage(request.stage),
         region=region,
+        required_labels=list(placed.labels),
         size=size or _get_catalogue_row(Size, request.size, "plan_type", is_offered=True),
         channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
     )
     row.partitions = row.size.partitions
     if request.from_backup is None:
         row.release = release or get_release(row.channel, request.release)
+        if not request.release and not region.capacity.has_release(row.release.pk):
+            row.release = region_choice.default_release_in(region, row.channel)
     else:
         backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
         _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
+    region_choice.require_release(region, row.release.pk)
     _require_runnable_size(row.size, row.release)
     row.archive_days = _initial_archive_days(row, archive_days)
     row.cleanup_due_at = database_now() if row.archive_days else None
@@ -131,17 +138,18 @@ def require_managed_release(release: Release, channel: Channel) -> None:
 def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
     """Set up a new cluster to start from a backup, with the same partitions and a compatible release.
 
-    Choosing a later release tests an upgrade. All regions share one backup store, so any region works.
+    Choosing a later release tests an upgrade.
     """
-    row.release = get_release(row.channel, version or _default_release_for(backup, row.channel))
+    row.release = get_release(row.channel, version or _default_release_for(backup, row.channel, row.region))
     _require_readable(backup, row.release)
     _require_layout(backup, row.size)
     row.timeline, row.data_source = 1, backup
 
 
-def _default_release_for(backup: Backup, channel: Channel) -> str:
-    """Return the backup's release. If the channel no longer has it, return its default, if that can read the backup."""
+def _default_release_for(backup: Backup, channel: Channel, region: Region) -> str:
+    """Return the backup's release. If that is no longer offered here, return the default, if it can read the backup."""
     is_offered = channel.releases.filter(pk=backup.release_id, is_offered=True).exists()
+    is_offered = is_offered and region.capacity.has_release(backup.release_id)
     is_readable = backup.release_id in channel.default_release.upgrades_from
     return channel.default_release_id if is_readable and not is_offered else backup.release_id
 
@@ -343,6 +351,7 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
 
     def validate(row: Cluster) -> ValidatedChange:
         backup = _lock_usable_backup(row.organization_id, backup_id, policy.BackupUse.RESTORE)
+        region_choice.require_labels_of(backup, row.region)
         _require_layout(backup, row.size)
         _require_readable(backup, row.release)
         before = read.last_observed(row)
@@ -351,6 +360,7 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
             # After a restore of Flowplane's database, the timeline may be ahead of the generation.
             "timeline": max(row.spec_generation, row.timeline) + 1,
             "data_source": backup,
+            "required_labels": sorted({*row.required_labels, *backup.cluster.required_labels}),
             "lifecycle": Lifecycle.RUNNING.value,
             "previous_release": None,
             **rollouts.START_FIELDS,

@@ -87,6 +87,7 @@ class FakeRegion:
     clusters: dict[UUID, FakeCluster] = field(default_factory=dict)
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
+    releases: list[str] | None = None
     fencing_tokens: dict[UUID, int] = field(default_factory=dict)
     calls: list[tuple[str, int]] = field(default_factory=list)
     faults: dict[str, list[Exception]] = field(default_factory=dict)
@@ -176,6 +177,9 @@ class FakeRegion:
         cluster = self.clusters.get(cluster_id, FakeCluster())
         node = cluster.nodes.get(node_id, FakeNode())
         return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
+
+    def installed_releases(self) -> list[str] | None:
+        return self.releases
 
     def prepare(self, release: DesiredRelease) -> None:
         self._enter("prepare", 0)

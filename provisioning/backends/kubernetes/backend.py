@@ -107,6 +107,9 @@ class KubernetesBackend:
         self._settings.require_image()
         return list(check_region(self._api, self._charts, self._settings))
 
+    def installed_releases(self) -> None:
+        """See `ClusterBackend`. Only a kubelet can tell whether an image exists; `reserve` asks one."""
+
     def prepare(self, release: DesiredRelease) -> None:
         """See `ClusterBackend`. Only checks that an image is configured: the kubelet pulls it on demand."""
         self._settings.require_image()

@@ -73,6 +73,10 @@ class LocalBackend:
         folder = self._region.cluster(cluster_id).node(node_id)
         return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
 
+    def installed_releases(self) -> Sequence[str]:
+        """See `ClusterBackend`."""
+        return sorted(version for version, program in self._settings.releases.items() if program.exists())
+
     def prepare(self, release: DesiredRelease) -> None:
         """See `ClusterBackend`. There is nothing to prepare: setup installs the engine releases.
 
