@@ -8,6 +8,7 @@ from django import forms
 from django.conf import settings
 from django.contrib import admin
 from django.db.models import Model
+from django.forms import ModelForm
 from django.http import HttpRequest
 from iso4217 import Currency
 
@@ -20,7 +21,9 @@ from billing.selectors.accounts import load_seller
 from billing.services import accounts
 from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
+from tenants.admin.impact import Impact, on_everyone
 from tenants.db_time import database_now
+from tenants.models import Organization
 
 _PARTY = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email")
 
@@ -135,6 +138,14 @@ class VatRateAdmin(OperatorAdmin):
     ordering = ("country", "-month")
     form = VatRateForm
     may_add = may_change = may_delete = True
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the organizations in the rate's country. The seller's own rate may apply to any."""
+        countries = {row.country, *VatRate.objects.filter(pk=row.pk).values_list("country", flat=True)}
+        if load_seller().country in countries:
+            return on_everyone()
+        located = BillingAccount.objects.filter(country__in=countries)
+        return Impact(Organization.objects.filter(pk__in=located.values("organization")))
 
 
 class AccountForm(PartyForm):

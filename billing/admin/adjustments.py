@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 from django import forms
 from django.contrib import admin
 from django.db.models import F, Model, QuerySet, Sum
+from django.forms import ModelForm
 from django.http import HttpRequest
 
 from billing.models import Adjustment
@@ -15,6 +16,7 @@ from billing.selectors.adjustments import find_month_to_adjust
 from billing.services.corrections import add_adjustment, check_adjustment
 from common.errors import InvalidRequest
 from tenants.admin.base import OperatorAdmin, operator_of
+from tenants.admin.impact import Impact, on_one
 from tenants.db_time import database_now
 
 
@@ -63,6 +65,11 @@ class AdjustmentAdmin(OperatorAdmin):
         if obj is None:
             return ("organization", "sign", "typed_amount", "reason")
         return ("organization", "reason", "value", "still_open", "month", "created_at")
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Repeat the amount as it was understood."""
+        _, currency = find_month_to_adjust(row.organization_id, now=database_now())
+        return on_one(row.organization_id, f"Its invoice changes by {format_money(row.amount, currency)}.")
 
     def save_model(self, request: HttpRequest, obj: Model, form: forms.ModelForm[Any], change: bool) -> None:
         """Let the service write the row, because it also updates a draft."""

@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 
 from django import forms
 from django.contrib import admin
+from django.forms import ModelForm
 from django.http import HttpRequest
 
 from billing.admin.fields import AmountField, CurrencyField
@@ -62,6 +63,9 @@ class CouponAdmin(OperatorAdmin):
     search_fields = ("code",)
     ordering = ("code",)
     may_add = may_change = may_delete = True
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> None:
+        """A coupon reaches only those who choose to redeem it, and their redemptions never change."""
 
     def get_form(self, request: HttpRequest, obj: Coupon | None = None, change: bool = False, **options: Any) -> Any:
         """Let only a new coupon's form set what it gives."""

@@ -84,11 +84,11 @@ def describe_prices(prices: PriceList, currency: str) -> list[PriceRule]:
     for meter, size in sorted(prices.tiers, key=rank):
         tiers = prices.tiers[meter, size]
         title = f"{METER_TITLES[meter]}, {size or 'any other size'}" if meter in sized else METER_TITLES[meter]
-        rules.append(PriceRule(meter, size, tiers, title, _describe_tiers(meter, tiers, currency)))
+        rules.append(PriceRule(meter, size, tiers, title, describe_tiers(meter, tiers, currency)))
     return rules
 
 
-def _describe_tiers(meter: Meter, tiers: tuple[Tier, ...], currency: str) -> str:
+def describe_tiers(meter: Meter, tiers: tuple[Tier, ...], currency: str) -> str:
     """Return all tiers in one phrase, such as `744 hours a month included, then €0.04 per hour`."""
     words = [describe_tier(meter, tier, currency) for tier in tiers]
     if len(tiers) > 1 and not tiers[0].price:

@@ -9,6 +9,9 @@ from django.db import transaction
 from django.db.models import Max
 
 from billing.models import Plan, Price, PriceBook
+from billing.pricing.changes import PriceChange
+from billing.selectors.price_changes import load_changes_by_book
+from billing.services.price_mails import announce_increases
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
@@ -31,10 +34,29 @@ def draft_next_version(*, actor: Actor, book_id: UUID) -> PriceBook:
 def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
     """Give a draft the next version, and freeze it. Without a `valid_from`, it applies from this second.
 
+    The organizations whose prices it raises get a mail.
+
     Raises:
         Conflict: it is published already.
         InvalidRequest: its dates are in the past, or in the wrong order.
     """
+    book = _freeze(book_id)
+    assert book.valid_from is not None
+    changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
+    audit.record(actor, action="operator.pricebook.published", target=book, changes=changes)
+    announce_increases(load_changes_by_book(book), book.valid_from)
+    return book
+
+
+@transaction.atomic
+def preview_publication(book_id: UUID) -> dict[UUID, PriceChange]:
+    """Return how publishing a draft would change each organization's prices. Raises like `publish_book`."""
+    changes = load_changes_by_book(_freeze(book_id))
+    transaction.set_rollback(True)
+    return changes
+
+
+def _freeze(book_id: UUID) -> PriceBook:
     book = PriceBook.objects.select_for_update(no_key=True).get(pk=book_id)
     if book.published_at:
         raise Conflict("This price book is published already. To change a price, draft a new version.")
@@ -46,8 +68,6 @@ def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
     book.valid_from = book.valid_from or book.published_at
     _require_dates(book.valid_from, book.valid_until, now=book.published_at)
     book.save()
-    changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
-    audit.record(actor, action="operator.pricebook.published", target=book, changes=changes)
     return book
 
 

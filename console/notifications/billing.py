@@ -11,6 +11,7 @@ from billing.pricing.money import format_money
 from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.budgets import find_budget, list_open_questions
 from billing.selectors.invoices import list_issued_since
+from billing.selectors.price_changes import list_increases
 from console.navigation import organization_url
 from console.notifications.notification import SHOWN_FOR, Notification
 from tenants.actor import Actor
@@ -39,6 +40,14 @@ def new_invoices(actor: Actor) -> Iterator[Notification]:
         title, url = f"{row.get_kind_display()} {row.number} was issued", reverse("console:invoice", args=[row.pk])
         detail = f"{format_money(row.total, row.currency)} for {row.month:%B %Y}"
         yield Notification(f"invoice/{row.pk}", title, "done", url, detail)
+
+
+def price_increases(actor: Actor) -> Iterator[Notification]:
+    """Name higher prices from their publication until some days after they begin."""
+    for at, change in list_increases(actor.organization, timezone.now() - SHOWN_FOR):
+        detail = " ".join(f"{title}: {new} instead of {old}." for title, old, new in change.differences)
+        title, url = f"Higher prices from {at.day} {at:%B %Y}", organization_url(actor, "billing_prices")
+        yield Notification(f"prices/{change.after.id}", title, "waits", url, detail)
 
 
 def arrears(actor: Actor) -> Iterator[Notification]:

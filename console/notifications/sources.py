@@ -92,6 +92,7 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_expiring_credentials, Permission.CREDENTIALS_READ),
     (billing.arrears, Permission.ORGANIZATION_READ),
     (billing.fired_thresholds, Permission.BILLING_READ),
+    (billing.price_increases, Permission.BILLING_READ),
     (billing.new_invoices, Permission.BILLING_READ),
 )
 

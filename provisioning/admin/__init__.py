@@ -10,6 +10,7 @@ from provisioning.admin import (
     operations,
     organizations,
     orphans,
+    plans,
     price_books,
     revenue,
 )
@@ -22,6 +23,7 @@ __all__ = [
     "operations",
     "organizations",
     "orphans",
+    "plans",
     "price_books",
     "revenue",
 ]

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from django.contrib import admin, messages
-from django.db.models import F, Model, QuerySet
+from django.db import transaction
+from django.db.models import F, Model, Q, QuerySet
 from django.forms import ModelForm
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import redirect
@@ -16,13 +18,18 @@ from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
 from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseForm, SizeForm
+from provisioning.admin.impacts import describe_availability, on_clusters
 from provisioning.enums import RegionState, label_of
 from provisioning.models import Channel, Cluster, Region, Release, Size
 from provisioning.placement import KUBERNETES_CAP, format_minute
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
+from provisioning.services.losses import NOT_COPIED
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import yes_or_no
+from tenants.admin.impact import Impact
+
+_OFFERED_TO_ALL = "All organizations choose from this catalogue. No engine restarts."
 
 
 class CatalogueAdmin(OperatorAdmin):
@@ -36,6 +43,10 @@ class CatalogueAdmin(OperatorAdmin):
         if obj is None:
             return ()
         return (obj._meta.pk.name, *(self.fixed_in_use if self.is_in_use(obj) else ()))
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the clusters that have this row."""
+        return on_clusters(row.clusters.all(), _OFFERED_TO_ALL)
 
     def is_in_use(self, row: Any) -> bool:
         """Return whether any existing cluster uses this row."""
@@ -134,7 +145,13 @@ class RegionAdmin(CatalogueAdmin):
         change, message = self._ACTIONS[name]
         note = {"note": request.POST.get("note", "")} if name == "begin-maintenance" else {}
         try:
-            region = change(actor=operator_of(request), slug=slug, **note)
+            with transaction.atomic():
+                before = Region.objects.get(pk=slug)
+                region = change(actor=operator_of(request), slug=slug, **note)
+                impact = _impact_of_state(before, region)
+                transaction.set_rollback(not impact.is_confirmed(request))
+            if not impact.is_confirmed(request):
+                return self.show_impact(request, impact, title="Change the region’s state", row=before)
         except Conflict as error:
             messages.info(request, error.message)
         else:
@@ -176,6 +193,23 @@ class RegionAdmin(CatalogueAdmin):
         return format_minute(region.answered_at) if region.answered_at else "Not checked yet"
 
 
+def _impact_of_state(before: Region, after: Region) -> Impact:
+    def describe(region: Region) -> dict[str, str]:
+        return {
+            "In maintenance": "Yes" if region.maintenance_since else "No",
+            "Note to customers": region.maintenance_note or "None",
+            "Draining": "Yes" if region.draining_since else "No",
+        }
+
+    notes = {
+        RegionState.MAINTENANCE: ["Changes and scheduled backups wait, and Flowplane restarts no engine that exits."],
+        RegionState.DRAINING: ["The console asks the owners to move their clusters by copying them.", NOT_COPIED],
+    }
+    old, new = describe(before), describe(after)
+    differences = [(title, old[title], new[title]) for title in old if old[title] != new[title]]
+    return replace(on_clusters(before.clusters.all(), *notes.get(after.state, ())), differences=differences)
+
+
 @admin.register(Size)
 class SizeAdmin(CatalogueAdmin):
     """Cluster sizes."""
@@ -200,6 +234,11 @@ class ReleaseAdmin(CatalogueAdmin):
     list_filter = ("is_offered",)
     available = yes_or_no("is_offered", "available")
 
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the clusters that run the release or are offered it, and the regions that lack it."""
+        clusters = Cluster.objects.filter(Q(release=row.pk) | Q(channel__in=Channel.objects.filter(releases=row.pk)))
+        return on_clusters(clusters, _OFFERED_TO_ALL, *(describe_availability(row) if form and row.is_offered else ()))
+
 
 @admin.register(Channel)
 class ChannelAdmin(CatalogueAdmin):
@@ -209,3 +248,13 @@ class ChannelAdmin(CatalogueAdmin):
     list_display = ("name", "slug", "default_release")
     list_select_related = ("default_release",)
     filter_horizontal = ("releases",)
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the channel's clusters, and the regions that lack its default or an added release."""
+        added = set(form.cleaned_data["releases"]) - set(form.initial.get("releases", ())) if form else set()
+        notes = (
+            note
+            for release in sorted({row.default_release, *added}, key=str)
+            for note in describe_availability(release)
+        )
+        return on_clusters(row.clusters.all(), _OFFERED_TO_ALL, *notes)

@@ -8,6 +8,7 @@ from uuid import UUID
 from django.conf import settings
 from django.contrib import admin, messages
 from django.db.models import Model
+from django.forms import ModelForm
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
 from django.urls import URLPattern, path
@@ -16,13 +17,20 @@ from django.utils.safestring import SafeString
 from django.views.decorators.http import require_POST
 
 from billing.models import Price, PriceBook
+from billing.pricing.changes import NO_PRICES, PriceChange
 from billing.pricing.descriptions import describe_prices
 from billing.pricing.money import format_money
+from billing.selectors.price_changes import estimate_months
 from billing.selectors.terms import read_book
 from billing.services import price_books
+from common.errors import ControlPlaneError
 from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
+from provisioning.placement import format_minute
 from tenants.admin.base import OperatorAdmin, TabularInline, operator_of
 from tenants.admin.display import page_of
+from tenants.admin.impact import Impact
+from tenants.db_time import database_now
+from tenants.models import Organization
 
 _OWNER = ("plan", "organization", "currency")
 _VALIDITY = ("valid_from", "valid_until")
@@ -64,6 +72,9 @@ class PriceBookAdmin(OperatorAdmin):
     def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
         """Allow it for drafts."""
         return not (obj and obj.published_at) and super().has_delete_permission(request, obj)
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> None:
+        """A draft reaches nobody."""
 
     def get_changeform_initial_data(self, request: HttpRequest) -> dict[str, Any]:
         """Suggest the default currency."""
@@ -110,17 +121,18 @@ class PriceBookAdmin(OperatorAdmin):
         ]
 
     def publish(self, request: HttpRequest, book_id: UUID) -> HttpResponse:
-        """Publish a draft, after a confirmation that repeats its saved prices."""
-        book = get_object_or_404(PriceBook, pk=book_id)
-        rules = [f"{rule.title}: {rule.text}." for rule in describe_prices(read_book(book), book.currency)]
-        return self.confirm(
-            request,
-            book,
-            lambda: price_books.publish_book(actor=operator_of(request), book_id=book_id),
-            title="Publish price book",
-            explanation=" ".join(["Nobody can change or delete it afterwards. What has no price is free.", *rules]),
-            success="The price book is published.",
-        )
+        """Publish a draft, once the operator has confirmed what it changes."""
+        book = get_object_or_404(PriceBook.objects.select_for_update(no_key=True), pk=book_id)
+        try:
+            impact = _impact_of_publication(book)
+            if not impact.is_confirmed(request):
+                return self.show_impact(request, impact, title="Publish price book", row=book)
+            price_books.publish_book(actor=operator_of(request), book_id=book_id)
+        except ControlPlaneError as error:
+            messages.error(request, error.message)
+        else:
+            messages.success(request, "The price book is published.")
+        return redirect(page_of(book))
 
     def copy(self, request: HttpRequest, book_id: UUID) -> HttpResponse:
         """Draft a new version with this book's content."""
@@ -128,3 +140,35 @@ class PriceBookAdmin(OperatorAdmin):
         draft = price_books.draft_next_version(actor=operator_of(request), book_id=book.pk)
         messages.success(request, "This draft is a copy. It has no effect until you publish it.")
         return redirect(page_of(draft))
+
+
+def _impact_of_publication(book: PriceBook) -> Impact:
+    changes = price_books.preview_publication(book.pk)
+    months = estimate_months(changes, now=database_now())
+
+    def describe(old: int, new: int) -> str:
+        return f"{format_money(new, book.currency)} a month instead of {format_money(old, book.currency)}"
+
+    total = describe(sum(old for old, _ in months.values()), sum(new for _, new in months.values()))
+    notes = [
+        "Nobody can change or delete it afterwards. What has no price is free.",
+        f"At this month’s pace, these organizations together pay {total}, before trials and coupons.",
+    ]
+    if any(change.is_increase for change in changes.values()):
+        notice = "" if book.valid_from else " To give them notice, cancel and set “Valid from”."
+        notes.append(f"This raises prices. The organizations get a mail now, and a notification.{notice}")
+    start = format_minute(book.valid_from) if book.valid_from else "now"
+    end = f" until {format_minute(book.valid_until)}" if book.valid_until else ""
+    change = next(iter(changes.values()), None) or _compare_with_latest(book)
+    return Impact(
+        Organization.objects.filter(pk__in=changes),
+        notes,
+        {key: describe(*months[key]) for key in sorted(months, key=lambda key: months[key][0] - months[key][1])},
+        [("Price book", change.before.title or "None", f"{book}, from {start}{end}"), *change.differences],
+    )
+
+
+def _compare_with_latest(book: PriceBook) -> PriceChange:
+    versions = PriceBook.objects.filter(plan=book.plan, organization=book.organization, currency=book.currency)
+    latest = versions.exclude(version=None).order_by("version").last()
+    return PriceChange(read_book(latest) if latest else NO_PRICES, read_book(book), book.currency)

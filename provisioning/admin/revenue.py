@@ -11,6 +11,7 @@ from django import forms
 from django.conf import settings
 from django.contrib import admin
 from django.db.models import Field
+from django.forms import ModelForm
 from django.http import HttpRequest
 from django.utils.text import capfirst
 
@@ -35,6 +36,9 @@ class RegionCostAdmin(OperatorAdmin):
     list_display = ("region", "month", "costs")
     ordering = ("region", "-month")
     may_add = may_change = may_delete = True
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> None:
+        """Only operators see a region's costs."""
 
     @admin.display(description="fixed, memory, storage")
     def costs(self, row: RegionCost) -> str:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from django.contrib import admin, messages
+from django.contrib.admin.utils import unquote
 from django.db.models import PROTECT, Field, ManyToOneRel, Model, QuerySet
 from django.forms import Form, ModelForm
 from django.http import HttpRequest, HttpResponse
@@ -16,6 +18,7 @@ from common.errors import ControlPlaneError
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.admin.display import page_of
+from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.auth import request_id_of, source_address_of
 
 if TYPE_CHECKING:
@@ -37,8 +40,18 @@ def operator_of(request: HttpRequest) -> Actor:
     )
 
 
+class _Unconfirmed(Exception):
+    """Leaves Django's change view before it saves."""
+
+    def __init__(self, impact: Impact) -> None:
+        self.impact = impact
+
+
 class OperatorAdmin(ModelAdmin):
-    """An operator site page. Every operator can use it, and every change is audited."""
+    """An operator site page. Every operator can use it, and every change is audited.
+
+    A change that reaches organizations is shown and confirmed first.
+    """
 
     may_add: ClassVar[bool] = False
     may_change: ClassVar[bool] = False
@@ -46,6 +59,8 @@ class OperatorAdmin(ModelAdmin):
     list_per_page = 50
     show_full_result_count = False
     actions = None
+
+    delete_confirmation_template = "admin/confirm_deletion.html"
 
     class Media:
         css: ClassVar = {"all": ("operator/operator.css",)}
@@ -73,6 +88,51 @@ class OperatorAdmin(ModelAdmin):
     def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
         """Embed the initial value, so that a concurrent update is not mistaken for the operator's edit."""
         return super().formfield_for_dbfield(db_field, request, show_hidden_initial=True, **kwargs)
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Return whom saving this row reaches, or without a form deleting it. None needs no confirmation."""
+        return on_one(row.organization_id) if getattr(row, "organization_id", None) else on_everyone()
+
+    def save_form(self, request: HttpRequest, form: ModelForm[Any], change: bool) -> Any:
+        """Interrupt a change whose impact the operator has not seen."""
+        if (differences := differences_of(form)) and (impact := self.impact_of(form.instance, form)):
+            impact = replace(impact, differences=[*differences, *impact.differences])
+            if not impact.is_confirmed(request):
+                raise _Unconfirmed(impact)
+        return super().save_form(request, form, change)
+
+    def changeform_view(
+        self,
+        request: HttpRequest,
+        object_id: str | None = None,
+        form_url: str = "",
+        extra_context: dict[str, Any] | None = None,
+    ) -> HttpResponse:
+        """Ask for the confirmation that `save_form` needs."""
+        try:
+            return super().changeform_view(request, object_id, form_url, extra_context)
+        except _Unconfirmed as unconfirmed:
+            row = self.get_object(request, unquote(object_id)) if object_id else None
+            title = f"{'Change' if row else 'Add'} {self.opts.verbose_name}"
+            return self.show_impact(request, unconfirmed.impact, title=title, row=row)
+
+    def render_delete_form(self, request: HttpRequest, context: dict[str, Any]) -> HttpResponse:
+        """Add the impact to Django's confirmation."""
+        return super().render_delete_form(request, context | {"impact": self.impact_of(context["object"], None)})
+
+    def show_impact(self, request: HttpRequest, impact: Impact, *, title: str, row: Model | None) -> HttpResponse:
+        """Return the page that shows an impact, and repeats the request with its confirmation."""
+        own = (CONFIRMATION_FIELD, "csrfmiddlewaretoken")
+        repeated = [(name, value) for name, values in request.POST.lists() if name not in own for value in values]
+        context = {
+            "title": title,
+            "subtitle": row and str(row),
+            "impact": impact,
+            "is_outdated": CONFIRMATION_FIELD in request.POST,
+            "hidden": [*repeated, (CONFIRMATION_FIELD, impact.token)],
+            "back": page_of(row) if row else request.get_full_path(),
+        }
+        return TemplateResponse(request, "admin/confirm.html", self.admin_site.each_context(request) | context)
 
     def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
         """Save only the fields that the operator changed, and audit their old and new values."""

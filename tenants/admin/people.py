@@ -20,6 +20,7 @@ from django.utils.html import format_html
 from common.errors import NotPermitted
 from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import yes_or_no
+from tenants.admin.impact import Impact, on_one
 from tenants.models import Membership, Organization, User
 from tenants.services import accounts, organizations, support
 
@@ -45,6 +46,10 @@ class OrganizationAdmin(OperatorAdmin):
     date_hierarchy = "created_at"
     inlines = (MembershipInline,)
     may_change = True
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the organization."""
+        return on_one(row.pk)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
         """Annotate each organization with its member count."""
@@ -129,6 +134,11 @@ class UserAdmin(OperatorAdmin):
         """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
         rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
         return ("email", "is_active", *rights, "second_factor", "company_sign_in", "date_joined", "last_login")
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the organizations that lose or regain a member."""
+        organizations = Organization.objects.filter(pk__in=row.memberships.values("organization"))
+        return Impact(organizations) if form and "is_active" in form.changed_data and organizations.exists() else None
 
     def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
         """Sign out a user who gains rights. A browser that was left signed in must not gain them too."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from urllib.parse import urlencode
 from uuid import uuid4
 
 from django.db.models import Model
@@ -53,8 +54,20 @@ def change(client: WebClient, row: Model, **fields: Any) -> dict[str, list[str]]
     return _send(client, page_of(row), initial_form_data(client, page_of(row)) | fields)
 
 
+def submit(client: WebClient, url: str, fields: dict[str, Any] | None = None, **options: Any) -> Any:
+    """Send a form, and confirm its impact if the site asks for that."""
+    response = client.post(url, fields, **options)
+    return confirm(client, url, response, **options) if response.context and "hidden" in response.context else response
+
+
+def confirm(client: WebClient, url: str, question: Any, **options: Any) -> Any:
+    """Press the button of a page that shows an impact."""
+    body = urlencode(question.context["hidden"])
+    return client.post(url, body, content_type="application/x-www-form-urlencoded", **options)
+
+
 def _send(client: WebClient, url: str, fields: dict[str, Any]) -> dict[str, list[str]]:
-    response = client.post(url, fields)
+    response = submit(client, url, fields)
     if response.status_code == 302:
         return {}
     errors = response.context["adminform"].form.errors

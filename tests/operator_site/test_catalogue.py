@@ -131,7 +131,7 @@ def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_
 def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
     assert "domain" not in initial_form_data(site, page_of(cluster.region))
     assert "partitions" not in initial_form_data(site, page_of(cluster.size))
-    assert "memory_mib" in change(site, cluster.size, memory_mib=1)
+    assert not {"memory_mib", "disk_mib"} & initial_form_data(site, page_of(cluster.size)).keys()
     for row in (cluster.region, cluster.size, cluster.channel, cluster.release, *Plan.objects.all()):
         assert delete(site, row) == 403, row
 

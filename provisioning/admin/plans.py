@@ -1,17 +1,35 @@
-"""Operator site pages for plans, subscriptions and exceptions to limits."""
+"""Operator site pages for plans, subscriptions and exceptions to limits. They show clusters' usage."""
 
 from __future__ import annotations
 
+from copy import copy
+from typing import Any
+from uuid import UUID
+
 from django.contrib import admin
+from django.db import transaction
 from django.db.models import Model
+from django.forms import ModelForm
 from django.http import HttpRequest
 
+from billing.entitlements import plan_of
 from billing.models import LimitException, Plan, Subscription
 from billing.plans import FREE, LIMITS
+from billing.pricing.changes import NO_PRICES, PriceChange
+from billing.pricing.rating import PriceList
+from billing.selectors.accounts import load_currencies
+from billing.selectors.price_changes import query_organizations_on
+from billing.selectors.prices import load_current_prices
 from billing.services import accounts
+from billing.services.price_mails import announce_new_plan
 from common.errors import InvalidRequest
+from provisioning.admin.impacts import find_excesses, title_of_limit
 from tenants.admin.base import ChangeForm, OperatorAdmin
+from tenants.admin.impact import Impact
 from tenants.db_time import database_now
+from tenants.models import Organization
+
+_LOWERED = "A lowered limit stops no cluster and removes nobody. An organization above it can add no more."
 
 
 class PlanForm(ChangeForm):
@@ -40,6 +58,15 @@ class PlanAdmin(OperatorAdmin):
     form = PlanForm
     may_add = may_change = may_delete = True
 
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Name the plan's organizations, first those above a changed limit."""
+        organizations, limits = query_organizations_on(row.pk), {}
+        for name in (name for name in LIMITS if form and name in form.changed_data):
+            excepted = LimitException.objects.exclude(**{name: None}).values("organization")
+            limits[name] = getattr(row, name), organizations.exclude(pk__in=excepted)
+        excesses = find_excesses(limits)
+        return Impact(organizations, [f"Above a new limit: {len(excesses)}. {_LOWERED}"] if excesses else [], excesses)
+
     def has_delete_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
         """Protect the free plan, which applies to every organization without a subscription."""
         return (obj is None or obj.pk != FREE.slug) and super().has_delete_permission(request, obj)
@@ -47,6 +74,43 @@ class PlanAdmin(OperatorAdmin):
     def get_readonly_fields(self, request: HttpRequest, obj: Plan | None = None) -> tuple[str, ...]:
         """Make an existing slug read-only, because other rows reference it."""
         return ("slug",) if obj else ()
+
+
+class TermsAdmin(OperatorAdmin):
+    """A page for rows that decide one organization's limits or prices."""
+
+    def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
+        """Try the change, and compare the limits and prices that then apply."""
+        key = row.organization_id
+        old, old_prices = plan_of(key), _prices_of(key)
+        with transaction.atomic():
+            if form:
+                copy(row).save(update_fields=None if row._state.adding else form.changed_data)
+            else:
+                copy(row).delete()
+            new, new_prices = plan_of(key), _prices_of(key)
+            transaction.set_rollback(True)
+        organizations = Organization.objects.filter(pk=key)
+        changed = [name for name in LIMITS if getattr(old, name) != getattr(new, name)]
+        limits = [
+            (f"{title_of_limit(name)} in force", _show(getattr(old, name)), _show(getattr(new, name)))
+            for name in changed
+        ]
+        excesses = find_excesses({name: (getattr(new, name), organizations) for name in changed})
+        prices = PriceChange(old_prices, new_prices, load_currencies([key])[key])
+        notes = [_LOWERED] if excesses else []
+        if prices.is_increase:
+            notes.append("This raises prices. The organization gets a mail.")
+        return Impact(organizations, notes, excesses, [*limits, *prices.differences])
+
+
+def _prices_of(organization_id: UUID) -> PriceList:
+    current = load_current_prices(organization_id)
+    return (current and current.terms.prices) or NO_PRICES
+
+
+def _show(limit: int | None) -> str:
+    return "No limit" if limit is None else f"{limit:,}"
 
 
 class SubscriptionForm(ChangeForm):
@@ -64,7 +128,7 @@ class SubscriptionForm(ChangeForm):
 
 
 @admin.register(Subscription)
-class SubscriptionAdmin(OperatorAdmin):
+class SubscriptionAdmin(TermsAdmin):
     """An organization without a row here is on the free plan."""
 
     list_display = ("organization", "plan", "trial_until", "created_at")
@@ -74,6 +138,17 @@ class SubscriptionAdmin(OperatorAdmin):
     autocomplete_fields = ("organization",)
     form = SubscriptionForm
     may_add = may_change = may_delete = True
+
+    def save_model(self, request: HttpRequest, obj: Any, form: ModelForm[Any], change: bool) -> None:
+        """Save the row, and announce a dearer plan."""
+        super().save_model(request, obj, form, change)
+        if not change or obj.plan_id != form.initial["plan"]:
+            announce_new_plan(obj.organization_id)
+
+    def delete_model(self, request: HttpRequest, obj: Any) -> None:
+        """Delete the row. Some prices of the free plan may be higher."""
+        super().delete_model(request, obj)
+        announce_new_plan(obj.organization_id)
 
     def get_readonly_fields(self, request: HttpRequest, obj: Subscription | None = None) -> tuple[str, ...]:
         """Prevent moving a subscription to another organization."""
@@ -92,7 +167,7 @@ class LimitExceptionForm(ChangeForm):
 
 
 @admin.register(LimitException)
-class LimitExceptionAdmin(OperatorAdmin):
+class LimitExceptionAdmin(TermsAdmin):
     """One organization's own limits."""
 
     list_display = ("organization", *LIMITS)

@@ -1,0 +1,87 @@
+"""Finds whose prices change at a moment, and what that costs them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from datetime import datetime, timedelta
+from uuid import UUID
+
+from django.db.models import CharField, Q, QuerySet, Subquery, Value
+from django.db.models.functions import Coalesce
+
+from billing.models import PriceBook, Subscription
+from billing.plans import FREE
+from billing.pricing.changes import NO_PRICES, PriceChange
+from billing.pricing.periods import Period
+from billing.pricing.rating import PriceList, Terms, rate
+from billing.pricing.usage import Usage, UsageWindow
+from billing.selectors.accounts import load_currencies
+from billing.selectors.terms import load_terms
+from billing.selectors.usage import measure_usage
+from tenants.models import Organization
+
+_SECOND = timedelta(seconds=1)
+
+
+def query_organizations_on(plan_id: str) -> QuerySet[Organization]:
+    """Return a plan's organizations. Those without a subscription have the free one."""
+    if plan_id == FREE.slug:
+        return Organization.objects.exclude(pk__in=Subscription.objects.exclude(plan=plan_id).values("organization"))
+    return Organization.objects.filter(pk__in=Subscription.objects.filter(plan=plan_id).values("organization"))
+
+
+def load_price_changes(organization_ids: Collection[UUID], at: datetime) -> dict[UUID, PriceChange]:
+    """Return the change of each of these organizations that gets another price book in this second."""
+    currencies = load_currencies(organization_ids, Period.at(at))
+    before, after = _load_prices(currencies, at - _SECOND), _load_prices(currencies, at)
+    changes = {key: PriceChange(before[key], after[key], currency) for key, currency in currencies.items()}
+    return {key: change for key, change in changes.items() if change.before.id != change.after.id}
+
+
+def load_changes_by_book(book: PriceBook) -> dict[UUID, PriceChange]:
+    """Return the change of each organization that gets a published book when it begins."""
+    assert book.valid_from is not None
+    on_plan = query_organizations_on(book.plan_id).values_list("pk", flat=True)
+    changes = load_price_changes([book.organization_id] if book.organization_id else list(on_plan), book.valid_from)
+    return {key: change for key, change in changes.items() if change.after.id == book.pk}
+
+
+def list_increases(organization_id: UUID, since: datetime) -> list[tuple[datetime, PriceChange]]:
+    """Return when and how new books raise an organization's prices, also in the future. Usually one query."""
+    created_at = Subquery(Organization.objects.filter(pk=organization_id).values("created_at"))
+    plan = Coalesce(
+        Subquery(Subscription.objects.filter(organization=organization_id).values("plan")),
+        Value(FREE.slug),
+        output_field=CharField(),
+    )
+    books = PriceBook.objects.filter(Q(organization=None) | Q(organization=organization_id), plan=plan)
+    starts = books.filter(valid_from__gte=since, published_at__gt=created_at).values_list("valid_from", flat=True)
+    return [
+        (at, change)
+        for at in sorted(set(filter(None, starts)))
+        for change in load_price_changes([organization_id], at).values()
+        if change.is_increase
+    ]
+
+
+def estimate_months(changes: Mapping[UUID, PriceChange], *, now: datetime) -> dict[UUID, tuple[int, int]]:
+    """Return what a month costs at the old and at the new prices, if usage continues at this month's pace."""
+    period = Period.at(now)
+    until = max(now.replace(microsecond=0), period.since + _SECOND)
+    elapsed = period.share_of(period.since, until)
+
+    def month_at(prices: PriceList, usage: list[Usage]) -> int:
+        whole = [replace(used, quantity=int(used.quantity / elapsed)) for used in usage]
+        return sum(it.amount for it in rate(Terms(period.since, period.until, "", prices), whole, until=period.until))
+
+    measured = measure_usage([UsageWindow(key, period.since, until) for key in changes])
+    return {
+        key: (month_at(change.before, usage), month_at(change.after, usage))
+        for (key, change), usage in zip(changes.items(), measured, strict=True)
+    }
+
+
+def _load_prices(currencies: Mapping[UUID, str], at: datetime) -> dict[UUID, PriceList]:
+    found = load_terms(currencies, Period.at(at))
+    return {key: next(terms.prices for terms in parts if at < terms.until) or NO_PRICES for key, parts in found.items()}
