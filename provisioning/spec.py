@@ -108,6 +108,11 @@ def has_limits(release: str) -> bool:
     return takes_events(release) and not release.startswith("1.6.")
 
 
+def confirms_archive(release: str) -> bool:
+    """Return whether a node says if its archive is current, which it does from 1.7.0 on."""
+    return takes_events(release) and not release.startswith("1.6.")
+
+
 def lists_nodes(release: str) -> bool:
     """Return whether a token for the view may ask for the nodes, which came with the exports."""
     return can_export(release)

@@ -130,6 +130,7 @@ def archive(times: RestorableRange, point: PointInTime | None) -> dict[str, Any]
         "archive_days": row.archive_days,
         "earliest": _instant(times.earliest),
         "latest": _instant(times.latest),
+        "unchanged_since": _instant(times.unchanged_since),
         "point": _point(point) if point else None,
     }
 

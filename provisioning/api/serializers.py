@@ -375,6 +375,9 @@ class ArchiveSchema(serializers.Serializer[Any]):
     archive_days = serializers.IntegerField(help_text="0 if point-in-time recovery is off.")
     earliest = serializers.DateTimeField(allow_null=True, help_text="Null if no time can be restored.")
     latest = serializers.DateTimeField(allow_null=True, help_text="Taking a backup extends the archive to now.")
+    unchanged_since = serializers.DateTimeField(
+        allow_null=True, help_text="Set if the engine confirms that nothing has changed since. `latest` is then now."
+    )
     point = PointInTimeSchema(allow_null=True, help_text="The time that `as_of` names; null without that parameter.")
 
 

@@ -6,7 +6,7 @@ The counts describe workflow state. They are read from the store for one respons
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
@@ -18,11 +18,14 @@ from django.db.models.functions import Now
 from common.errors import NotFound, Permanent, Temporary
 from provisioning import executor, policy
 from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
+from provisioning.backends.engine.manifests import MILLISECOND
 from provisioning.errors import BackupNotUsable
 from provisioning.models import Cluster
 from provisioning.policy import TimeProblem
+from provisioning.selectors.nodes import ask_any_node
 from provisioning.selectors.situations import open_operation_field, situation_of
 from provisioning.situation import Situation
+from provisioning.spec import confirms_archive
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT
 from tenants.roles import Permission
@@ -57,11 +60,15 @@ class ArchiveSource:
 
 @dataclass(frozen=True, slots=True)
 class RestorableRange:
-    """The first and last time that can be restored; both None if there is none. There may be gaps in between."""
+    """The first and last time that can be restored; both None if there is none. There may be gaps in between.
+
+    With `unchanged_since`, the engine has confirmed that nothing has happened from then until `latest`.
+    """
 
     source: ArchiveSource
     earliest: datetime | None = None
     latest: datetime | None = None
+    unchanged_since: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +114,13 @@ def restorable_range(actor: Actor, cluster_id: UUID) -> RestorableRange:
         return RestorableRange(source)
     with open_archive(source) as archive:
         found = archive.range(not_before=source.offered_from)
+    # A damaged last point must not hide the whole range.
+    with suppress(BackupNotUsable):
+        now = source.now.replace(microsecond=0)
+        if found and (point := _find_unchanged(actor, source, max(now, found.latest + MILLISECOND))):
+            # The engine counts in each minute with a change, but writes points without one too.
+            since = point.counts.at if point.counts else found.latest
+            return RestorableRange(source, found.earliest, max(now, found.latest), since)
     return RestorableRange(source, found.earliest, found.latest) if found else RestorableRange(source)
 
 
@@ -126,10 +140,26 @@ def point_in_time(actor: Actor, cluster_id: UUID, as_of: datetime) -> PointInTim
     # The archive decides before the clock does: if the engine's clock is ahead, its latest time is still restorable.
     with open_archive(source) as archive:
         found = archive.find(as_of, not_before=not_before)
+    if isinstance(found, NearestTimes) and _problem_of(as_of, found, source) is TimeProblem.AFTER_ARCHIVE:
+        found = _find_unchanged(actor, source, as_of) or found
     if isinstance(found, NearestTimes):
         problem = _problem_of(as_of, found, source)
         raise policy.time_refusal(problem, as_of, source.situation, before=found.before, after=found.after)
     return PointInTime(source, found.at, found.release, found.partitions, found.counts, found)
+
+
+def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> RestorePoint | None:
+    """Return a time after the last restore point, if the engine confirms that this has everything.
+
+    An idle engine rarely writes one, so the store alone cannot tell it from an engine whose archive lags.
+    """
+    situation = source.situation
+    if not confirms_archive(situation.release) or not situation.is_available or situation.rollout:
+        return None
+    if not (ends := (ask_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
+        return None
+    with open_archive(source) as archive:
+        return archive.extend_last(at, ends=ends)
 
 
 @contextmanager

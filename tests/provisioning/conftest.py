@@ -18,6 +18,7 @@ from billing.models import Subscription
 from provisioning import executor, reconciler, workqueue
 from provisioning.models import Backup, Channel, Cluster, Operation, Region, Size
 from provisioning.outage import DatabaseOutage
+from provisioning.selectors import archives
 from provisioning.spec import ClusterRequest
 from tenants.models import Audience, Organization
 from tests.factories import Person, make_person
@@ -32,9 +33,11 @@ def reset_outage(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def region(db: None) -> Iterator[FakeRegion]:
+def region(db: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     """An in-memory region with the slug `pretend`."""
     fake = FakeRegion()
+    # Its endpoints do not exist.
+    monkeypatch.setattr(archives, "ask_any_node", lambda *_: {"archived_ends": fake.archived_ends})
     executor.BACKENDS["pretend"] = lambda _slug: fake
     executor.backend_of.cache_clear()
     Region.objects.create(slug="pretend", name="Pretend", backend="pretend", domain="pretend.example")
@@ -86,6 +89,7 @@ def shared(committed: Person, tmp_path: Path) -> Iterator[SharedRegion]:
     purge_queue()
     row = Region.objects.create(slug=folder.name, name="Shared", backend="shared", domain="shared.example")
     yield SharedRegion(folder)
+    Region.objects.update(installed_releases=None)  # a clock process has recorded those of this machine
     Backup.objects.filter(cluster__region=row).delete()
     Operation.objects.filter(cluster__region=row).delete()
     Cluster.objects.filter(region=row).delete()

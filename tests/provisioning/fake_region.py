@@ -98,6 +98,7 @@ class FakeRegion:
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
     archive_failure: str = ""
+    archived_ends: list[int] | None = None
     attention: int | None = None
     age_seconds: float = 0.0
     jwks: Mapping[str, Any] | None = None

@@ -11,6 +11,7 @@ import math
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.backup.outcome import run_transfer
+from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.clock import read_wall_ms
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.backup.taking import BackupWriter
     from flowplane_engine.node.node import Node
 
-# Only a restore point tells an idle cluster from one that cannot reach the store. Each costs a subprocess.
+# In the store, only a restore point tells an idle cluster from a lost one. Each costs a subprocess.
 IDLE_INTERVALS: Final = 15
 # Commands from just before a restore point's time get this long to reach the log.
 _SETTLE_SECONDS: Final = 0.5
@@ -51,6 +52,17 @@ class Archiver:
             "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
             "archive_failure": (self._failure or "") if self._is_responsible else "",
         }
+
+    async def find_archived_ends(self) -> list[int] | None:
+        """Return each partition's last position if all that was acknowledged so far is archived, and else None."""
+        if not self._interval_ms or not self._node.is_ready:
+            return None
+        try:
+            ends = await self._node.find_each_end()
+        except LogUnavailable:
+            return None
+        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
+        return [ends[partition] for partition in sorted(ends)] if ends == archived else None
 
     def start(self) -> None:
         """Archive from the moment that the node serves."""

@@ -57,7 +57,12 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)
     http = ViewRoutes(
-        view, ControlRoutes(node, handlers), node, verifier.read_scopes if verifier else None, otherwise=rest.route
+        view,
+        ControlRoutes(node, handlers),
+        node,
+        verifier.read_scopes if verifier else None,
+        find_archived_ends=archiver.find_archived_ends,
+        otherwise=rest.route,
     )
     server = RpcServer(methods(handlers, node, authorize), http.route)
     certificate = _read_certificate(settings)

@@ -14,7 +14,7 @@ from flowplane_engine.rpc.http import HttpError, HttpResponse
 from flowplane_engine.view.protocol import Question
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.gateway.cluster import Topology
     from flowplane_engine.node.view_host import ViewHost
@@ -33,6 +33,7 @@ class ViewRoutes:
         topology: Topology,
         read_scopes: Callable[[str], frozenset[str] | None] | None,
         *,
+        find_archived_ends: Callable[[], Awaitable[list[int] | None]],
         otherwise: HttpService,
     ) -> None:
         """`read_scopes` checks the authorization header; None allows all."""
@@ -40,6 +41,7 @@ class ViewRoutes:
         self._controls = controls
         self._topology = topology
         self._read_scopes = read_scopes
+        self._find_archived_ends = find_archived_ends
         self._otherwise = otherwise
 
     def route(self, head: HttpHead) -> Responder:
@@ -49,6 +51,8 @@ class ViewRoutes:
         scopes = check_access(head, self._read_scopes)
         if (head.method, head.target) == ("GET", f"{PREFIX}nodes"):
             return self._list_nodes
+        if (head.method, head.target) == ("GET", f"{PREFIX}archive"):
+            return self._describe_archive
         return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
     async def _list_nodes(self, _body: bytes) -> HttpResponse:
@@ -60,6 +64,10 @@ class ViewRoutes:
             for member in topology.members
         ]
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
+
+    async def _describe_archive(self, _body: bytes) -> HttpResponse:
+        answer = {"archived_ends": await self._find_archived_ends()}
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(answer), headers=NO_STORE)
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method

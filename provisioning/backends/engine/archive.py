@@ -114,6 +114,17 @@ class LogArchive:
         return NearestTimes(previous.taken_at if previous and previous.taken_at >= not_before else None, after)
 
     @_limit_readers()
+    def extend_last(self, at: datetime, *, ends: object) -> RestorePoint | None:
+        """Return the last restore point for a later time, if it has the logs up to `ends`, where they still end."""
+        if (point := _Points(self._bucket, self._cluster_id).last_before(at)) is None:
+            return None
+        manifest = self._read(point)[1]
+        if list(manifest.ends) != ends:
+            return None
+        counts = manifest.counts[-1] if manifest.counts else None
+        return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
+
+    @_limit_readers()
     def pin(self, point: RestorePoint, number: int) -> None:
         """Store a time as the backup with this new number. The cleanup then keeps its segments. Two requests."""
         document = json.loads(self._read(point.source)[0]) | {"until": (point.at - EPOCH) // MILLISECOND}

@@ -80,6 +80,8 @@ class Manifest:
     since: datetime
     segments: int
     counts: tuple[Counts, ...]
+    # Each partition's last position.
+    ends: tuple[int, ...] = ()
 
 
 def parse_point(key: str) -> Point | None:
@@ -153,6 +155,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         chain=_name(archive, "chain", CHAIN),
         since=_time(archive, "since"),
         segments=_number(archive, "segments"),
+        ends=tuple(_number(part, "position") for part in (document, *document.get("further_partitions", ()))),
         counts=tuple(
             Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
             for entry in _member(document, "counts", list)

@@ -439,3 +439,15 @@ def test_a_developer_turns_the_archive_on_and_raises_its_days(api: Api, acorn: O
     developer = api(make_person(acorn, role=Role.DEVELOPER))
     assert [patch(developer, plain, archive_days=days).status_code for days in (0, 7, 7, 8)] == [202] * 4
     assert reloaded(plain).archive_days == 8
+
+
+def test_a_time_after_the_archive_is_restorable_only_if_the_log_still_ends_there(client, region, archived, ago):
+    last = max(key for key in region.store.objects if "/points/" in key)
+    position = json.loads(region.store.objects[last])["position"]
+    for region.archived_ends in (None, [position + 1]):
+        assert read(client, archived, ago(minutes=2)).status_code == 409
+        assert read(client, archived).json()["unchanged_since"] is None
+
+    region.archived_ends = [position]
+    assert read(client, archived, ago(minutes=2)).json()["unchanged_since"] == format_instant(ago(hours=1))
+    assert read(client, archived, ago(minutes=-5)).status_code == 409

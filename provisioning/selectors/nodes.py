@@ -1,0 +1,32 @@
+"""Ask a cluster's endpoint what any of its nodes answers without the view."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import Any
+
+from django.conf import settings
+
+from provisioning import trust
+from provisioning.backends.engine.client import RequestTimeouts
+from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.models import Cluster
+from provisioning.spec import Lifecycle
+from tenants import tokens
+from tenants.actor import Actor
+
+# A node answers from its memory, and a page asks again soon.
+_TIMEOUTS = RequestTimeouts(connect=2.0, read=2.0)
+
+
+def ask_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | None:
+    """Return the answer, or None if the engine gives none. One statement."""
+    authority = trust.read_certificates(settings.CA_CERT_FILE)
+    if not (row.endpoint_grpc and row.lifecycle == Lifecycle.RUNNING and authority):
+        return None
+    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS)
+    try:
+        response = client.request("GET", target, token=tokens.issue_view_token(actor, row.audience_id))
+    except NoResponse:
+        return None
+    return answer if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict) else None
