@@ -50,7 +50,7 @@ class Rollout:
 
 
 @dataclass(frozen=True, slots=True)
-class Resize:
+class PendingResize:
     """A new size with which the cluster has not been healthy yet. `previous` names the size to go back to."""
 
     previous: str

@@ -1,4 +1,4 @@
-"""Mails about higher prices. One is dropped if the increase is withdrawn before it is sent."""
+"""Mails about higher prices. One is dropped if a later book replaces the increase before it is sent."""
 
 from __future__ import annotations
 

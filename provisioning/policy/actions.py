@@ -32,7 +32,7 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.operations import ROLLOUT_KINDS
-from provisioning.situation import Attempts, Resize, Situation
+from provisioning.situation import Attempts, PendingResize, Situation
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
@@ -59,7 +59,7 @@ class Reconciliation:
     desired: DesiredCluster
     observed: ObservedCluster
     attempts: Attempts
-    resize: Resize | None = None
+    resize: PendingResize | None = None
 
     @property
     def is_rollout(self) -> bool:

@@ -23,7 +23,7 @@ from provisioning.enums import (
 from provisioning.models import Backup, Cluster, OperationStep
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
 from provisioning.selectors.situations import open_operation_field, situation_of
-from provisioning.situation import Attempts, Deletion, Resize, Situation
+from provisioning.situation import Attempts, Deletion, PendingResize, Situation
 from provisioning.spec import (
     DesiredCluster,
     ObservedCluster,
@@ -62,10 +62,10 @@ class ReconcileInput:
         return next((c for c in stored if c.type is ConditionType.STALLED and c.status is ConditionStatus.TRUE), None)
 
     @property
-    def resize(self) -> Resize | None:
+    def resize(self) -> PendingResize | None:
         """The resize that a failure would undo. One query if there is one."""
         previous = self.row.previous_size if self.open_operation_id else None
-        return Resize(previous.name, self.row.size.memory_mib > previous.memory_mib) if previous else None
+        return PendingResize(previous.name, self.row.size.memory_mib > previous.memory_mib) if previous else None
 
     def with_observed(self, observed: ObservedCluster) -> policy.Reconciliation:
         """Return what the policy needs to judge an action."""

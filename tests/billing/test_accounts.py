@@ -15,6 +15,7 @@ from tenants.scoping import scope
 from tests.billing.invoice_rows import adjust, make_invoice, make_taxing_seller
 from tests.billing.rows import NOVEMBER, make_price_book, make_resource
 from tests.conftest import web_role
+from tests.operator_site import pages
 from tests.operator_site.conftest import operator, site
 from tests.operator_site.pages import initial_form_data
 
@@ -27,7 +28,7 @@ TYPED = {"legal_name": " Acorn  SARL", "city": "Lyon", "country": "FR", "vat_id"
 
 def submit(site, name, *args, **fields):
     url = reverse(f"admin:billing_{name}", args=args)
-    return site.post(url, initial_form_data(site, url) | fields)
+    return pages.submit(site, url, initial_form_data(site, url) | fields)
 
 
 def test_saved_details_reach_the_api_and_the_audit_trail(alice, browser, bearer):

@@ -16,6 +16,7 @@ from tests.billing.invoice_rows import FINAL_AT, make_draft, make_invoice
 from tests.billing.rows import NOVEMBER
 from tests.factories import make_membership
 from tests.operator_site.conftest import operator, site
+from tests.operator_site.pages import submit
 
 __all__ = ["operator", "site"]
 
@@ -27,7 +28,7 @@ def text_of(response):
 
 
 def act(site, name, row, **form):
-    return site.post(reverse(f"admin:billing_{name}", args=[row.pk]), form, follow=True)
+    return submit(site, reverse(f"admin:billing_{name}", args=[row.pk]), form, follow=True)
 
 
 def test_a_credential_reads_lines_with_their_usage_and_price_rule(alice, bearer):
@@ -80,9 +81,9 @@ def test_an_operator_reviews_adjusts_finalizes_and_credits(site, operator, acorn
     assert "The review was extended" in text_of(act(site, "invoice_extend", draft, days=7))
     form = {"organization": acorn.pk, "sign": -1, "reason": "Outage"}
     for refused in ("0", "-5", "five"):
-        response = site.post(reverse("admin:billing_adjustment_add"), form | {"typed_amount": refused})
+        response = submit(site, reverse("admin:billing_adjustment_add"), form | {"typed_amount": refused})
         assert "typed_amount" in response.context["adminform"].form.errors
-    site.post(reverse("admin:billing_adjustment_add"), form | {"typed_amount": " 5,83 "})
+    submit(site, reverse("admin:billing_adjustment_add"), form | {"typed_amount": " 5,83 "})
     assert Adjustment.objects.get().amount == -583
     assert "€280.00" in text_of(act(site, "invoice_redraft", draft))
     assert "INV-000001" in text_of(act(site, "invoice_finalize", draft))

@@ -23,7 +23,7 @@ from tests.billing.rows import LONG_AGO, make_price_book
 from tests.conftest import web_role
 from tests.factories import make_person
 from tests.operator_site.conftest import operator, site
-from tests.operator_site.pages import initial_form_data
+from tests.operator_site.pages import initial_form_data, submit
 from tests.provisioning.conftest import fake_local_region, region
 
 __all__ = ["fake_local_region", "operator", "region", "site"]
@@ -42,7 +42,7 @@ def draft(site, *prices, **fields):
 
 
 def act(site, action, book):
-    return site.post(reverse(f"admin:billing_pricebook_{action}", args=[book.pk]), follow=True).content.decode()
+    return submit(site, reverse(f"admin:billing_pricebook_{action}", args=[book.pk]), follow=True).content.decode()
 
 
 def test_an_operator_drafts_publishes_and_copies_a_book(site, alice):

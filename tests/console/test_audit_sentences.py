@@ -11,7 +11,7 @@ from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
 from provisioning.enums import OperationKind
-from provisioning.policy import ROLLOUT_KINDS
+from provisioning.services.undo import REVERTIBLE_KINDS
 from tenants import audit, mail
 
 ROOT = Path(__file__).parents[2]
@@ -55,7 +55,7 @@ def computed_actions() -> dict[str, list[str]]:
     return {
         "account.{}": [f"account.{notice}" for notice in notices],
         "cluster.{}_requested": [f"cluster.{kind}_requested" for kind in OperationKind],
-        "cluster.{}_withdrawn": [f"cluster.{kind}_withdrawn" for kind in ROLLOUT_KINDS],
+        "cluster.{}_withdrawn": [f"cluster.{kind}_withdrawn" for kind in REVERTIBLE_KINDS],
         "operator.{}.{}": [
             *(f"operator.{kind}.added" for kind in kinds("may_add")),
             *(f"operator.{kind}.changed" for kind in kinds("may_change")),

@@ -98,32 +98,13 @@ def test_an_idle_cluster_is_restorable_until_now_unless_its_archive_lags(stack, 
     cluster.change("restore-to-time", as_of=idle)
     assert cluster.client.list_waiting() == {1, 2}
 
+    wait_for(lambda: cluster.archive()["unchanged_since"], seconds=120, what="A current archive")
     cluster.client.create(3)
-    changed = mark_time()
+    response = customer.request("GET", f"{cluster.path}/archive?as_of={mark_time()}")
     # The engine archives at each full minute, which may just have passed.
-    response = customer.request("GET", f"{cluster.path}/archive?as_of={changed}")
-    assert (
-        response.status_code == 409 or cluster.archive(cluster.archive()["latest"])["point"]["counts"]["instances"] == 3
-    )
-
-
-def test_a_resize_without_room_leaves_the_engine_serving(stack, cluster):
-    with stack.superuser() as admin:
-        admin.execute(
-            "INSERT INTO provisioning_plantype (slug, name, brokers, partitions, replication_factor, memory_mib, "
-            "disk_mib, is_offered) VALUES ('vast', 'Vast', 1, 1, 1, 4000000, 1024, true)"
-        )
-    size, record = cluster.healthy()["plan_type"], cluster.data.with_name("engine.json")
-    process = record.read_text()
-
-    assert cluster.fail("resize", plan_type="vast").startswith("no_capacity")
-    assert (cluster.healthy()["plan_type"], record.read_text()) == (size, process)
-
-    cluster.change("resize", plan_type="small-plus")
-    assert cluster.client.list_waiting() == {1, 2}
-    assert not cluster.data.with_name("reservation.json").exists()
-    with stack.superuser() as admin:
-        admin.execute("UPDATE provisioning_plantype SET is_offered = false WHERE slug = 'vast'")
+    if response.status_code != 409:
+        cluster.change("restore-to-time", as_of=response.json()["point"]["as_of"])
+    assert cluster.client.list_waiting() == {1, 2, 3}
 
 
 def test_a_second_backup_adds_only_the_log_and_outlives_the_first(stack, customer, cluster):

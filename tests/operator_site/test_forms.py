@@ -64,6 +64,7 @@ def test_region_actions_submit_their_own_form_with_the_note(operator, region):
     assert fields.keys() == {"csrfmiddlewaretoken", "note"}
     assert [button["value"] for button in buttons] == ["Start maintenance", "Start draining"]
 
-    site.post(buttons[0]["formaction"], fields | {"note": "Until noon."})
+    question = site.post(buttons[0]["formaction"], fields | {"note": "Until noon."})
+    site.post(buttons[0]["formaction"], fields | dict(question.context["hidden"]))
 
     assert Region.objects.get(pk="pretend").maintenance_note == "Until noon."

@@ -22,7 +22,7 @@ from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation,
 from tests.conftest import WebClient
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.factories import Person
-from tests.operator_site.pages import initial_form_data, make_orphan, page
+from tests.operator_site.pages import initial_form_data, make_orphan, page, submit
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import put_on_former_engine
 
@@ -109,7 +109,9 @@ def test_reconcile_now_makes_the_cluster_due_and_is_audited(site: WebClient, ope
 
 def test_catalogue_change_is_audited_with_old_and_new_values(site: WebClient, operator: User, cluster: Cluster) -> None:
     url = reverse("admin:provisioning_region_change", args=["pretend"])
-    response = site.post(url, initial_form_data(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
+    response = submit(
+        site, url, initial_form_data(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""}
+    )
     assert response.status_code == 302, response.content.decode()
     assert Region.objects.get(slug="pretend").is_open is False
     event = AuditEvent.objects.get(action="operator.region.changed", target_id="pretend")
@@ -130,7 +132,7 @@ def test_saving_a_form_keeps_concurrent_changes(
     assert 'name="initial-is_open"' in page(site, "provisioning_region_change", "pretend")
     form = initial_form_data(site, url)
     Region.objects.filter(pk="pretend").update(is_open=False, max_clusters=9)
-    response = site.post(url, form | {"name": "Pretended"})
+    response = submit(site, url, form | {"name": "Pretended"})
     assert response.status_code == 302, response.content.decode()
     region = Region.objects.get(pk="pretend")
     assert (region.name, region.is_open, region.max_clusters) == ("Pretended", False, 9)
@@ -146,7 +148,7 @@ def test_saving_a_form_keeps_concurrently_added_releases(site: WebClient, cluste
     fresh = Release.objects.exclude(channels=channel).first()
     assert fresh is not None
     channel.releases.add(fresh)
-    response = site.post(url, form | {"name": "Steady"})
+    response = submit(site, url, form | {"name": "Steady"})
     assert response.status_code == 302, response.content.decode()
     channel.refresh_from_db()
     assert channel.name == "Steady"
@@ -180,7 +182,7 @@ def test_maintenance_and_draining_buttons_work_and_are_audited(site: WebClient, 
     def act(name: str, **fields: str) -> str:
         url = reverse("admin:provisioning_region_act", args=["pretend", name])
         assert site.get(url).status_code == 405
-        return str(site.post(url, fields, follow=True).content.decode())
+        return str(submit(site, url, fields, follow=True).content.decode())
 
     assert "Pretend is in maintenance." in act("begin-maintenance", note="Until noon.")
     assert "No earlier reconciliations are in progress." in page(site, "provisioning_region_change", "pretend")
@@ -196,7 +198,7 @@ def test_maintenance_and_draining_buttons_work_and_are_audited(site: WebClient, 
     kinds = ("maintenance_begun", "maintenance_ended", "draining_begun", "draining_ended")
     assert set(actions) == {f"operator.region.{kind}" for kind in kinds}
     for name, slug in (("begin-nothing", "pretend"), ("begin-draining", "mars")):
-        assert site.post(reverse("admin:provisioning_region_act", args=[slug, name])).status_code == 404
+        assert submit(site, reverse("admin:provisioning_region_act", args=[slug, name])).status_code == 404
     assert site.get(reverse("admin:provisioning_region_relocations", args=["mars"])).status_code == 404
 
 
@@ -210,7 +212,7 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
             "labels": "country=de, a=b",
             **fields,
         }
-        response = site.post(reverse("admin:provisioning_region_add"), body)
+        response = submit(site, reverse("admin:provisioning_region_add"), body)
         assert response.status_code == 302, response.content.decode()
         region = Region.objects.get(pk=slug)
         assert region.labels == ["country=de", "a=b"]
@@ -218,7 +220,8 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
 
     assert add("k1", backend="kubernetes") == 4000
     assert add("k2", backend="kubernetes", max_clusters="7") == 7
-    refused = site.post(
+    refused = submit(
+        site,
         reverse("admin:provisioning_region_add"),
         {"slug": "k3", "name": "k3", "domain": "k.example", "backend": "kubernetes", "labels": "gold"},
     )
@@ -227,12 +230,12 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
 
 def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     url = reverse("admin:provisioning_release_add")
-    refused = site.post(url, {"version": "v1.1.7", "upgrades_from": "1.0"}).content.decode()
+    refused = submit(site, url, {"version": "v1.1.7", "upgrades_from": "1.0"}).content.decode()
     assert "such as 1.2.1." in refused
     assert "There is no release 1.0." in refused
     assert (
-        site.post(
-            url, {"version": patch_release(7), "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}"}
+        submit(
+            site, url, {"version": patch_release(7), "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}"}
         ).status_code
         == 302
     )
@@ -241,7 +244,8 @@ def test_a_mistyped_release_is_refused(site: WebClient) -> None:
 def test_channel_releases_are_audited_by_version(site: WebClient, region: FakeRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
     assert (
-        site.post(url, initial_form_data(site, url) | {"releases": [CURRENT_RELEASE, LATER_RELEASE]}).status_code == 302
+        submit(site, url, initial_form_data(site, url) | {"releases": [CURRENT_RELEASE, LATER_RELEASE]}).status_code
+        == 302
     )
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
     assert event.changes == {"releases": [[CURRENT_RELEASE], [CURRENT_RELEASE, LATER_RELEASE]]}
@@ -249,7 +253,7 @@ def test_channel_releases_are_audited_by_version(site: WebClient, region: FakeRe
 
 def test_operator_changes_an_organizations_plan(site: WebClient, alice: Person) -> None:
     fields = {"organization": str(alice.organization.pk), "plan": "team"}
-    assert site.post(reverse("admin:billing_subscription_add"), fields).status_code == 302
+    assert submit(site, reverse("admin:billing_subscription_add"), fields).status_code == 302
     assert Subscription.objects.get(organization=alice.organization).plan_id == "team"
     event = AuditEvent.objects.get(action="operator.subscription.added", organization=alice.organization)
     assert event.changes["plan"] == [None, "team"]

@@ -148,14 +148,12 @@ def test_resize_to_different_partitions_is_rejected_with_a_message(
     assert reloaded(three_nodes).size_id == "resilient"
 
 
-def test_resize_without_capacity_can_be_cancelled(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
+def test_more_nodes_without_capacity_are_rolled_back(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.faults["start"] = [NoCapacity("Memory is short.")] * 9
     operation = services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
     make_due(three_nodes)
     reconciler.reconcile_once(three_nodes.pk)
-    assert selectors.operation(alice.actor, operation.pk).can_cancel
-    services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
-    region.faults.clear()
+    assert selectors.operation(alice.actor, operation.pk).error_code == "no_capacity"
     reconcile_until_idle(three_nodes)
     assert reloaded(three_nodes).size_id == "resilient"
     assert selectors.cluster(alice.actor, three_nodes.pk).phase is Phase.HEALTHY

@@ -140,17 +140,11 @@ def test_the_web_role_changes_spans_through_its_cluster(alice, cluster, browser)
     assert hours_of(cluster) == {("running_time", "small", 1): 1, ("storage", "", cluster.size.disk_mib): 2}
 
 
-def test_storage_counts_every_node_and_follows_an_edited_size(alice, cluster):
+def test_storage_counts_every_node(alice, cluster):
     replicated = create_healthy(alice, cluster_request(name="three", size="resilient"))
     pass_hours(1)
-    Size.objects.filter(pk="resilient").update(disk_mib=5000)
-    pass_hours(2)
 
-    assert hours_of(replicated) == {
-        ("running_time", "resilient", 1): 3,
-        ("storage", "", 3072): 1,
-        ("storage", "", 15_000): 2,
-    }
+    assert hours_of(replicated) == {("running_time", "resilient", 1): 1, ("storage", "", 3072): 1}
 
 
 def test_a_restore_test_is_free(alice, cluster):

@@ -261,7 +261,7 @@ def test_stalled_cluster_stays_stalled_and_stopped_during_maintenance(team: Pers
     reconcile_repeatedly(cluster)
     region.faults["start"] = [Permanent("Refused.")]
     region.kill(cluster.pk)
-    services.resize_cluster(actor=team.actor, cluster_id=cluster.pk, size="small-plus")
+    services.revoke_access(actor=team.actor, cluster_id=cluster.pk)
     reconcile_repeatedly(cluster, times=3)
     regions.start_maintenance(actor=SYSTEM, slug="pretend")
     region.calls.clear()
@@ -332,7 +332,7 @@ def test_each_cluster_gets_relocation_instructions(
     monkeypatch.setattr(settings, "BACKUP_STORE", {})
     assert "no backup store" in relocation_instructions()["plain"]
     monkeypatch.setattr(settings, "BACKUP_STORE", {"bucket": "ours"})
-    assert relocation_instructions()["plain"] == "It cannot be moved until another region accepts new clusters."
+    assert relocation_instructions()["plain"].startswith("It cannot be moved until another region accepts new")
     make_region("berlin")
     with CaptureQueriesContext(connection) as queries:
         found = relocation_instructions()

@@ -5,7 +5,9 @@ import ssl
 import certifi
 import pytest
 
+from config import metrics
 from provisioning import trust
+from tests.provisioning.backends.conftest import make_authority
 
 
 def authorities(**source):
@@ -46,3 +48,13 @@ def test_an_unwritable_folder_is_not_an_error(authority):
     authority.with_name("flowplane-trust").touch()
     trust.publish(authority)
     assert trust.published_folder(authority) is None
+
+
+def test_the_time_left_to_the_authority_is_a_metric(settings, tmp_path):
+    def days_left():
+        return round(next(metrics._authority()).samples[0].value / 86_400)
+
+    settings.CA_CERT_FILE = tmp_path / "ca.pem"
+    assert days_left() == 0
+    make_authority(tmp_path)
+    assert days_left() == 3650

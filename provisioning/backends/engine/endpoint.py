@@ -48,8 +48,6 @@ def _try_to_connect(address: str, authority: str) -> str:
         connect(address, authority=authority, seconds=_CHECK_SECONDS).close()
     except ssl.SSLCertVerificationError as error:
         return describe_rejection(error.verify_message.rstrip("."))
-    except TimeoutError:
-        return ""  # it has accepted the connection, and is too busy for a prompt handshake
     except (OSError, HTTPError):
         return UNREACHABLE
     return ""

@@ -155,7 +155,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         chain=_name(archive, "chain", CHAIN),
         since=_time(archive, "since"),
         segments=_number(archive, "segments"),
-        ends=tuple(_number(part, "position") for part in (document, *document.get("further_partitions", ()))),
+        ends=_ends(document),
         counts=tuple(
             Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
             for entry in _member(document, "counts", list)
@@ -164,6 +164,14 @@ def _parse_manifest(content: bytes) -> Manifest | None:
     if manifest.segments == 0:
         raise _Invalid("it names no segment")
     return manifest
+
+
+def _ends(document: dict[str, Any]) -> tuple[int, ...]:
+    """Return nothing if they are invalid. Only a time after the last point needs them."""
+    try:
+        return tuple(_number(part, "position") for part in (document, *document.get("further_partitions", ())))
+    except _Invalid:
+        return ()
 
 
 def _member(parent: object, name: str, kind: type) -> Any:

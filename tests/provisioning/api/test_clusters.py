@@ -65,7 +65,7 @@ def test_every_change_has_a_dry_run_and_a_precondition(
     dry = call(f"{url}?dry_run=true", body, format="json", headers={"If-Match": '"1"'})
     assert dry.status_code == 200, dry.content
     fields = {"steps", "changes", "reversible", "way_back", "expected_seconds", "waits_for", "interrupts_engine"}
-    assert set(dry.json()) == fields | {"cost"}
+    assert set(dry.json()) == fields | {"cost", "warnings", "backups_deleted"}
     assert Operation.objects.filter(cluster=cluster).count() == 1
     real = call(url, body, format="json", headers={"If-Match": '"1"'})
     assert real.status_code == 202, real.content
@@ -248,6 +248,7 @@ def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: 
     entry = next(entry for entry in catalogue["regions"] if entry["slug"] == "pretend")
     assert entry == {
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
+        "releases": None,
     }  # fmt: skip
     stable = next(channel for channel in catalogue["channels"] if channel["slug"] == "stable")
     assert stable["default_release"] == CURRENT_RELEASE

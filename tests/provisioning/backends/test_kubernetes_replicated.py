@@ -10,6 +10,7 @@ from dataclasses import replace
 import pytest
 
 from common.errors import Permanent
+from provisioning import executor, planner
 from provisioning.planner import RepairDrift, RetireNodes, StartEngine, StopEngine
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, DesiredRelease
 from tests.kubernetes import KubectlError, Kubernetes, eventually
@@ -217,3 +218,24 @@ def test_a_deleted_secret_is_only_replaced_once_no_node_uses_it(
     assert len(secret_of(harness, cluster)) >= 32
     assert secret_of(harness, cluster) != secret
     assert secret_of(harness, cluster) not in json.dumps(namespace.get("statefulset,pods,configmaps,events"))
+
+
+def test_each_node_of_a_rolling_resize_waits_for_its_placeholder(harness):
+    waited = set()
+
+    def advance():
+        action, token = planner.next_action(larger, harness.backend.observe(larger)), harness.next_token()
+        is_stop = isinstance(action, planner.StopEngine)
+        if is_stop and harness.backend.reserve(larger, action.node_ids, fencing_token=token):
+            waited.update(action.node_ids)
+        elif action:
+            executor.execute(action, harness.backend, larger, fencing_token=token)
+        return action is None
+
+    with new_cluster(harness, size=REPLICATED) as small:
+        harness.start(small)
+        larger = replace(small, size=replace(REPLICATED, memory_mib=768))
+
+        assert eventually(lambda: with_retries(advance), seconds=300)
+        assert waited == {0, 1, 2}
+        assert len(harness.namespace(small).get("statefulset")["items"]) == 1

@@ -46,7 +46,7 @@ def test_neither_a_neighbour_nor_a_lower_budget_takes_the_reserved_room(harness,
     assert harness.record(resized).is_running()
 
 
-def test_a_smaller_size_keeps_the_way_back_until_its_reservation_ends(harness, cluster):
+def test_a_smaller_size_keeps_room_for_a_rollback_until_its_reservation_ends(harness, cluster):
     smaller = replace(cluster, size=replace(SMALL, memory_mib=384))
     reserve_and_stop(harness, smaller)
     harness.start(smaller)

@@ -1,0 +1,30 @@
+"""Resizes of a real engine, through the REST API."""
+
+import pytest
+
+from tests.e2e.clusters import running_cluster
+
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
+
+VAST_SIZE = """
+from provisioning.models import Size
+Size.objects.create(
+    slug="vast", name="Vast", nodes=1, partitions=1, replication_factor=1, memory_mib=4_000_000, disk_mib=1024
+)
+"""
+
+
+def test_a_resize_without_room_leaves_the_engine_serving(stack):
+    stack.manage("owner", "shell", "-c", VAST_SIZE)
+    with running_cluster(stack, stack.customer()) as cluster:
+        cluster.client.deploy()
+        cluster.client.create(1)
+        size, record = cluster.healthy()["size"], cluster.data.with_name("engine.json")
+        process = record.read_text()
+
+        assert cluster.fail("resize", **{"plan_type": "vast"}).startswith("no_capacity")  # noqa: PIE804
+        assert (cluster.healthy()["size"], record.read_text()) == (size, process)
+
+        cluster.change("resize", **{"plan_type": "small-plus"})  # noqa: PIE804
+        assert cluster.client.list_waiting() == {1}
+        assert not cluster.data.with_name("reservation.json").exists()
