@@ -54,7 +54,7 @@ class PendingResize:
     """A new size with which the cluster has not been healthy yet. `previous` names the size to go back to."""
 
     previous: str
-    adds_memory: bool
+    added_memory_mib: int
 
 
 @dataclass(frozen=True, slots=True)

@@ -252,6 +252,7 @@ class ObservedNode:
         responds: its management interface responds.
         healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
+        lacks_memory: it rejects work for lack of memory.
     """
 
     node_id: int
@@ -263,6 +264,7 @@ class ObservedNode:
     responds: bool = False
     healthy: bool = False
     has_desired_data: bool = True
+    lacks_memory: bool = False
 
 
 @dataclass(frozen=True, slots=True)

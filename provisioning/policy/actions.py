@@ -93,7 +93,12 @@ def maintenance_refusal(situation: Situation) -> InMaintenance | None:
 
 def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError | None:
     """Return why the action must not be executed: it was just tried and failed, or it would do harm. Otherwise None."""
-    return _maintenance_or_pause(known.situation) or _refusal_by_action(action, known) or _missed_deadline(known)
+    return (
+        _maintenance_or_pause(known.situation)
+        or _refusal_by_action(action, known)
+        or _too_small(known)
+        or _missed_deadline(known)
+    )
 
 
 def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
@@ -209,6 +214,14 @@ def _damage_error(known: Reconciliation) -> Permanent:
     )
 
 
+def _too_small(known: Reconciliation) -> ResizeFailed | None:
+    """Refuse a smaller size as soon as a node lacks memory with it. Until the deadline, clients would be rejected."""
+    is_short = any(node.lacks_memory and node.digest == known.desired.digest for node in known.observed.nodes)
+    if is_short and known.resize and known.resize.added_memory_mib < 0:
+        return ResizeFailed("The cluster’s data does not fit into the smaller memory.")
+    return None
+
+
 def _missed_deadline(known: Reconciliation) -> Permanent | None:
     if known.situation.region.unreachable_since is not None:
         return None  # the region responds again, but the deadline has not been extended by the outage yet
@@ -217,7 +230,7 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
         return None
     nodes = map(known.observed.node, known.desired.node_ids)
     is_applied = all(node.responds and node.digest == known.desired.digest for node in nodes)
-    if is_applied and known.resize and known.resize.adds_memory and not known.is_rollout:
+    if is_applied and known.resize and known.resize.added_memory_mib > 0 and not known.is_rollout:
         return None  # less memory would not cure it, and the engine may no longer fit into that
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 

@@ -6,16 +6,17 @@ from tests.e2e.clusters import running_cluster
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
-VAST_SIZE = """
+UNFIT_SIZES = """
 from provisioning.models import Size
-Size.objects.create(
-    slug="vast", name="Vast", nodes=1, partitions=1, replication_factor=1, memory_mib=4_000_000, disk_mib=1024
-)
+for name, mib in (("vast", 4_000_000), ("tiny", 90)):
+    Size.objects.create(
+        slug=name, name=name, nodes=1, partitions=1, replication_factor=1, memory_mib=mib, disk_mib=1024
+    )
 """
 
 
-def test_a_resize_without_room_leaves_the_engine_serving(stack):
-    stack.manage("owner", "shell", "-c", VAST_SIZE)
+def test_a_resize_without_room_in_the_region_or_the_size_goes_back(stack):
+    stack.manage("owner", "shell", "-c", UNFIT_SIZES)
     with running_cluster(stack, stack.customer()) as cluster:
         cluster.client.deploy()
         cluster.client.create(1)
@@ -24,6 +25,9 @@ def test_a_resize_without_room_leaves_the_engine_serving(stack):
 
         assert cluster.fail("resize", **{"plan_type": "vast"}).startswith("no_capacity")  # noqa: PIE804
         assert (cluster.healthy()["size"], record.read_text()) == (size, process)
+
+        assert cluster.fail("resize", **{"plan_type": "tiny"}).startswith("resize_failed")  # noqa: PIE804
+        assert cluster.healthy()["size"] == size
 
         cluster.change("resize", **{"plan_type": "small-plus"})  # noqa: PIE804
         assert cluster.client.list_waiting() == {1}

@@ -125,7 +125,12 @@ class FakeRegion:
             data = TaskState.ABSENT if desired.data.timeline else TaskState.DONE
             return replace(base, data=data)
         nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
-        nodes = tuple(replace(node, healthy=False) if node.node_id in cluster.blocked else node for node in nodes)
+        nodes = tuple(
+            replace(node, healthy=False, lacks_memory=cluster.blocked[node.node_id].lacks_memory)
+            if node.node_id in cluster.blocked
+            else node
+            for node in nodes
+        )
         replicas = desired.size.replication_factor
         has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
         return replace(

@@ -7,6 +7,7 @@ from django.db import IntegrityError, transaction
 from django.db.models.functions import Now
 
 from provisioning import services
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.errors import NoCapacity
 from provisioning.models import Cluster, Region, Size
 from tests.provisioning.conftest import cluster_request
@@ -88,6 +89,16 @@ def test_an_engine_that_runs_but_stays_unhealthy_ends_with_the_larger_size(alice
     reconcile_now(cluster)
 
     assert reloaded(cluster).size_id == kept
+
+
+def test_a_size_that_is_too_small_for_the_data_goes_back_at_once(alice, region, cluster):
+    resize(alice, cluster, "micro")
+    reconcile_now(cluster, 2)
+    region.clusters[cluster.pk].blocked[0] = NodeStatus.MEMORY_FULL
+    reconcile_now(cluster)
+
+    assert "does not fit" in latest_operation(cluster, alice).error_message
+    assert sizes_of(cluster) == ("small", None, None)
 
 
 def test_a_completed_or_cancelled_resize_is_final(alice, cluster):

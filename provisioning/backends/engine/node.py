@@ -83,6 +83,10 @@ class NodeStatus(StrEnum):
     UNKNOWN = "unknown"
 
     @property
+    def lacks_memory(self) -> bool:
+        return self in (NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL)
+
+    @property
     def message(self) -> str:
         """Why the node is unhealthy, or "" if it is healthy."""
         return _STATUS_MESSAGES[self]

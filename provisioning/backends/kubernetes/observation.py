@@ -192,6 +192,7 @@ class Observation:
             stopping_seconds=pod.stopping_seconds(self._objects.now),
             responds=self._status(node_id) not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
             healthy=self._is_healthy(node_id),
+            lacks_memory=self._status(node_id).lacks_memory,
         )
 
     @property

@@ -155,7 +155,7 @@ def _observe_running(
     takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status in _SHORTAGES)
     responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
     return _NodeState(
-        replace(node, running=True, responds=responds, healthy=is_healthy),
+        replace(node, running=True, responds=responds, healthy=is_healthy, lacks_memory=report.status.lacks_memory),
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
         archive_failure=report.archive_failure,
         attention=report.attention,
