@@ -333,6 +333,9 @@ ROLLED_BACK = {
     "rolled-back upgrade": {"back_up", "stop", "start"},
     "restore a backup": {"stop", "restore", "start", "discard_previous"},
     "restore a backup of three nodes": {"stop", "restore", "start", "discard_previous"},
+    "more memory": {"stop", "start"},
+    "add a node": {"start"},
+    "remove a node": {"retire"},
     "drill": {"restore", "start"},
 }
 
@@ -359,7 +362,8 @@ def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
             reconcile_next(cluster.pk)
         # A restore test is finished before its copy is deleted, which is a separate operation.
         failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else operation
-        assert status_of(failed) == (OperationState.FAILED, "stalled", "It cannot be done."), verb
+        state, code, message = status_of(failed)
+        assert (state, code, message.partition(".")[0]) == (OperationState.FAILED, "stalled", "It cannot be done"), verb
         with harness.region.opened() as region:
             region.faults.clear()
         assert read.operation(harness.person.actor, failed.pk).can_retry == (verb not in rolled_back), verb

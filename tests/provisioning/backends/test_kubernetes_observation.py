@@ -188,6 +188,7 @@ def test_exit_cause_is_reported(end: dict[str, Any], message: str) -> None:
     observed = observe(pod=pod(containerStatuses=[container]))
 
     assert observed.last_exit == message
+    assert [(found.node_id, found.cause) for found in observed.exits] == [(0, message)]
     assert observed.restarts == 2
 
 
