@@ -73,6 +73,6 @@ def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
 
 
 def offer_downgrade() -> None:
-    """Offer the previous release as a way back. The built-in catalogue has none across a data format."""
+    """Offer the previous release for a downgrade. The built-in catalogue has none across a data format."""
     offer_release(PREVIOUS_RELEASE)
     Release.objects.filter(pk=CURRENT_RELEASE).update(downgrades_to=[PREVIOUS_RELEASE])

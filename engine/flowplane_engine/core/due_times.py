@@ -46,7 +46,7 @@ class DueTimes:
         if len(self._heap) > _NEW_ENTRIES + 2 * self._entries_after_rebuild + len(self._waits) // 4:
             self.rebuild()
 
-    def set_back(self, milliseconds: int) -> None:
+    def bring_forward(self, milliseconds: int) -> None:
         """Make everything due this much earlier."""
         for wait in self._waits.values():
             if wait.due:

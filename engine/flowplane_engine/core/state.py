@@ -139,7 +139,7 @@ class State:
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
-            e.ClockSetBack: lambda event: self.due.set_back(event.milliseconds),
+            e.ClockSetBack: lambda event: self.due.bring_forward(event.milliseconds),
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
             e.RequestSent: self._send_request,

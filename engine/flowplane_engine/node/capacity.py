@@ -86,7 +86,7 @@ class Capacity:
 
     @property
     def is_forked(self) -> bool:
-        """Whether a snapshot is being written. Partitions take turns, because each fork may double the node."""
+        """Whether a snapshot is being written. Only one is at a time, because each fork may double the node."""
         return self.fork is not None and not self.fork.has_ended
 
     def has_room_to_fork(self, rows: int) -> bool:

@@ -15,7 +15,7 @@ from flowplane_engine.gateway.controls import MAX_SAMPLES
 from flowplane_engine.gateway.own_protocol import NewLimits, ProcessPause, Removal, Removed
 from flowplane_engine.rest.service import describe_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
-from flowplane_engine.view.api.request import Input, Json, Refused, Request, Scope
+from flowplane_engine.view.requests import Input, Json, Refused, Request, Scope
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

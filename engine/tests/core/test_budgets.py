@@ -79,7 +79,7 @@ LOOPS = {
 
 
 @pytest.mark.parametrize("name", LOOPS)
-def test_an_endless_loop_gets_one_incident_each_time_that_it_is_let_go(name):
+def test_an_endless_loop_gets_one_incident_each_time_that_it_is_resolved(name):
     scenario = limited(*LOOPS[name])
     key = scenario.start({"i": 0})
     for _ in range(2):

@@ -91,7 +91,7 @@ class LimitsView(_ReadLimits):  # type: ignore[misc]
         return Response(controls.set_limits(actor=self.actor, cluster=cluster, body=read_body(EngineLimits, request)))
 
 
-class PauseView(LiveView):
+class PauseProcessView(LiveView):
     """Pauses a process."""
 
     is_paused = True
@@ -114,7 +114,7 @@ class PauseView(LiveView):
 
 
 @extend_schema_view(post=extend_schema(operation_id="resume_process", summary="Resume a paused process"))
-class ResumeView(PauseView):
+class ResumeProcessView(PauseProcessView):
     """Resumes a process."""
 
     is_paused = False
