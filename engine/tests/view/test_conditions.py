@@ -4,7 +4,7 @@ import pytest
 from flowplane_engine.view.api.conditions import InvalidCondition, parse_condition
 from flowplane_engine.view.api.service import answer
 from flowplane_engine.view.protocol import Question
-from tests.bpmn.build import end, process, service_task, start
+from tests.bpmn.build import end, loop, process, service_task, start
 from tests.view.scenario import ViewScenario
 
 UNCLEAR = """id != A-1 and id != A-2
@@ -36,7 +36,23 @@ total > 1 000
 total > €5
 total > 5k
 due < 31.12.2026
-due < now()"""
+due < now()
+due < today
+due < Dec 1 2026
+due < 2026-12-1
+at > 2026-12-27 10:00
+total > 1.000
+total != 100 EUR
+total != $100
+id != A-1/A-2
+id != A-1\u200b
+id != A-1 but not vip
+id != None
+id = A-*
+id = A-1|A-2
+state = paid or shipped
+orderId:A-1
+orderId A-1"""
 
 
 @pytest.mark.parametrize("text", UNCLEAR.splitlines())
@@ -55,6 +71,12 @@ def test_a_single_value_needs_no_quotes(operator):
     ("text", "value", "types"),
     [
         ('a != "x, y and z"', "x, y and z", ("text",)),
+        ("`Amount (EUR)` > 1.125", "1.125", ("number",)),
+        ("a = Johnson & Johnson", "Johnson & Johnson", ("text",)),
+        ("a = Research and Development", "Research and Development", ("text",)),
+        ("a = 's-Hertogenbosch", "'s-Hertogenbosch", ("text",)),
+        ("a = 'O'Brien'", "O'Brien", ("text",)),
+        ("a != +49 30 1234", "+49 30 1234", ("text",)),
         ("a == 5", "5", ("number", "text")),
         ("a > -1.5", "-1.5", ("number",)),
         ("a < 2026-12-31T10:00:00Z", "2026-12-31T10:00:00Z", ("text",)),
@@ -85,3 +107,12 @@ def test_a_repeated_member_is_refused():
     body = b'{"action": {"type": "cancel"}, "filter": {"variable": ["a != 1"], "variable": ["a != 2"]}}'
     view = ViewScenario(process(start(), end())).view
     assert "more than once" in answer(view, Question("POST", "repairs", body, None)).detail
+
+
+def test_a_value_in_any_scope_is_excluded_and_a_condition_that_excludes_nothing_gets_a_warning():
+    shop = ViewScenario(process(start(), service_task("pay", loop=loop("=items", "item"))))
+    _, other = (shop.start({"items": items}) for items in (["A-1", "A-2"], ["A-3"]))
+    assert shop.keys(variable="item != A-1") == [other]
+    for value, warnings in (("A-1", 0), ("a-1", 1)):
+        body = {"action": {"type": "cancel"}, "filter": {"variable": [f"item != {value}"]}, "dry_run": True}
+        assert len(shop.ask("repairs", method="POST", body=body)["warnings"]) == warnings

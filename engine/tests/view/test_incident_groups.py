@@ -3,6 +3,7 @@
 from string import ascii_lowercase
 
 import pytest
+from flowplane_engine.view.stalls.error_messages import mask_values
 from tests.bpmn.build import end, process, service_task, start
 from tests.view.scenario import ViewScenario
 
@@ -57,3 +58,33 @@ def test_lists_are_filtered_by_a_part_of_the_message():
     for path in ("instances", "incidents", "jobs"):
         assert (len(shop.keys(path, message="überweisung ab")), shop.keys(path, message="%")) == (1, [])
     assert shop.keys(incident=shop.keys("incidents", message="timeout")) == shop.keys(message="timeout")
+
+
+@pytest.mark.parametrize(
+    "messages",
+    [
+        ("psycopg2.errors.UniqueViolation", "psycopg2.errors.DeadlockDetected"),
+        ("ERR_3DS_DECLINED", "ERR_3DS_TIMEOUT"),
+        ("no variable 'address1'", "no variable 'address2'"),
+        ("S3 unreachable", "DB2 unreachable"),
+        ("订单123余额不足", "订单456银行超时"),
+        ("POST /pay -> 402", "POST /pay -> 503"),
+        ("Rejected: AC04", "Rejected: AC06"),
+        ("PAY-001", "PAY-002"),
+    ],
+)
+def test_a_digit_does_not_hide_the_name_of_an_error(messages):
+    assert len(set(map(mask_values, messages))) == 2
+
+
+@pytest.mark.parametrize(
+    "ids",
+    [
+        ("10482", "10483"),
+        ("order-7 ORD-1", "order-81 ORD-22"),
+        ("ch_3NqKbcDEfgh", "ch_1ZZab9xyQrs"),
+        ("req-0b9e2c4a-77aa-4f10-9c1d-ab34cd56ef78", "req-fe12dc34-1b2c-4d5e-8f90-1a2b3c4d5e6f"),
+    ],
+)
+def test_an_id_makes_no_error_of_its_own(ids):
+    assert len({mask_values(f"Request {it} was not found") for it in ids}) == 1

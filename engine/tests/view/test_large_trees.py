@@ -12,12 +12,13 @@ from tests.bpmn import build as b
 from tests.core.growth import PAY, each
 from tests.view.scenario import ViewScenario
 
+pytestmark = pytest.mark.product
 MAX_BYTES = 2**20
 OTHER = b.process(b.start(), PAY, process_id="other")
 BUSY = b.task("busy", inputs={"copy": "=text"}, loop=each(sequential=True))
 
 
-def run(*path, items=6000, text=200, journal=None):
+def run(*path, items=6000, text=200, journal=None, is_upgraded=False):
     """Return a view with 50 finished instances and a large one, and its key."""
     scenario = ViewScenario(OTHER, b.process(b.start(), *path), settings=ViewSettings("no/folder", MAX_BYTES))
     if journal:
@@ -30,6 +31,8 @@ def run(*path, items=6000, text=200, journal=None):
     for _ in range(20):
         scenario.wait(1)
     assert measure_bytes(scenario.database)[0] > MAX_BYTES
+    if is_upgraded:
+        scenario.database.executescript("DELETE FROM tree_sizes; UPDATE elements SET is_final = NULL")
     make_room(scenario)
     return scenario, key
 
@@ -64,7 +67,12 @@ def test_a_large_tree_stays_whole_while_it_runs_and_goes_first_afterwards():
     assert measure_bytes(scenario.database)[0] < MAX_BYTES
 
 
-@pytest.mark.product
+@pytest.mark.parametrize("rest", [[], [PAY]], ids=["ended", "running"])
+def test_a_large_instance_from_an_earlier_release_evicts_nothing(rest):
+    scenario, key = run(BUSY, *rest, is_upgraded=True)
+    assert scenario.ask(f"instances/{key}")["is_partial"] == (not rest)
+
+
 @pytest.mark.parametrize("journal", [RowJournal, TransitionJournal])
 def test_an_export_that_has_not_sent_the_omitted_steps_counts_the_loss(journal):
     scenario, _ = run(BUSY, PAY, journal=journal)

@@ -116,6 +116,7 @@ DRY_RUN = answer(
         "DryRun",
         "instance_count preview_id?",
         conditions=shape("Condition", "name operator value", types=texts())(many=True),
+        warnings=serializers.ListField(child=serializers.CharField(), required=False),
         samples=shape("Sample", base=_INSTANCE, variables=shape("SampleVariable", "name value")(many=True))(many=True),
     )
 )

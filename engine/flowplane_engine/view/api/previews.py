@@ -8,7 +8,7 @@ from flowplane_engine.view.api.instances import INSTANCE
 from flowplane_engine.view.api.request import Scope
 from flowplane_engine.view.api.rows import read_rows
 from flowplane_engine.view.api.tokens import describe_tokens
-from flowplane_engine.view.api.variable_filters import read_condition, read_values
+from flowplane_engine.view.api.variable_filters import excludes_any, read_condition, read_values
 
 if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json, ViewRequest
@@ -34,5 +34,10 @@ def describe_preview(request: ViewRequest, instances: list[int], variable_filter
         "instance_count": len(instances),
         "conditions": [it.describe() for it in conditions],
         "samples": samples,
+        "warnings": [
+            f"The condition on “{it.variable}{it.members}” excludes no running instance that has this variable."
+            for it in conditions
+            if instances and it.operator[0] in "!<>" and not excludes_any(request.database, it)
+        ],
         "preview_id": request.view.previews.add(instances),
     }

@@ -13,6 +13,7 @@ from flowplane_engine.view.store.database import INDEXED_VALUE
 if TYPE_CHECKING:
     import sqlite3
 
+_IS_RUNNING: Final = "(SELECT state FROM instances WHERE key = instance) = 'active'"
 _VALUES: Final = """
 SELECT DISTINCT substr(CASE WHEN ?1 = '$' THEN value WHEN json_type(value, ?1) IN ('true', 'false')
     THEN json_type(value, ?1) ELSE json_quote(json_extract(value, ?1)) END, 1, 200)
@@ -36,6 +37,22 @@ def read_values(database: sqlite3.Connection, instance: int, condition: Variable
 def compile_condition(text: str) -> tuple[str, list[Any]]:
     """Return a condition on the table `variables`, and its values. Raises `Refused`."""
     condition = read_condition(text)
+    test, values = _compile(condition)
+    if condition.operator != "!=":
+        return test, values
+    # One item of a multi-instance activity may have the excluded value while another differs.
+    equal, its_values = _compile(condition._replace(operator="="))
+    return f"{test} AND +instance NOT IN (SELECT instance FROM variables WHERE {equal})", [*values, *its_values]
+
+
+def excludes_any(database: sqlite3.Connection, condition: VariableCondition) -> bool:
+    """Return whether some running instance has the variable with a value that does not match."""
+    test, values = _compile(condition)
+    query = f"SELECT 1 FROM variables WHERE name = ? AND NOT ({test}) AND {_IS_RUNNING}"
+    return bool(database.execute(query, (condition.variable, *values)).fetchone())
+
+
+def _compile(condition: VariableCondition) -> tuple[str, list[Any]]:
     name = condition.variable
     if not condition.members and condition.operator == "exists":
         return "name = ?", [name]

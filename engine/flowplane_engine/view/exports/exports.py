@@ -87,7 +87,10 @@ class Exports:
         for kind in {feed.journal for _, feed, _ in parts} - self._journals.keys():
             self._journals[kind] = kind(self._view.database)
         for kind, journal in self._journals.items():
-            journal.serve([export for export, feed, _ in parts if feed.journal is kind])
+            served = [export for export, feed, _ in parts if feed.journal is kind]
+            journal.serve(
+                served, keeps_others=journal.is_shared and not all(self.files[it.kind].is_complete for it in served)
+            )
         self.exporters = {
             export.id: Exporter(export, self._journals[feed.journal], feed, destination, self._view)
             for export, feed, destination in parts

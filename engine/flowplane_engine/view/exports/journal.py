@@ -74,11 +74,13 @@ class Journal(ABC):
         entries: its table, which has the columns `number` and `noted_at`, the machine's time.
         positions: the table of its exports' positions.
         schema: creates the table of its entries.
+        is_shared: a cluster can have several exports that read it.
     """
 
     entries: ClassVar[str]
     positions: ClassVar[str]
     schema: ClassVar[str]
+    is_shared: ClassVar[bool] = False
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self.database = database
@@ -89,8 +91,8 @@ class Journal(ABC):
         """Whether it follows the tables. A rebuild drops its triggers, until `serve` is called again."""
         return self._build == count_rebuilds(self.database)
 
-    def serve(self, exports: Sequence[Export]) -> None:
-        """Note changes for these exports. Without any, nothing is noted any more."""
+    def serve(self, exports: Sequence[Export], *, keeps_others: bool = False) -> None:
+        """Note changes for these exports, if any. `keeps_others` is for the positions of unreadable ones."""
         database, ids = self.database, [export.id for export in exports]
         self._build = count_rebuilds(database)
         mark = _MARK.format(build=self._build)
@@ -98,7 +100,8 @@ class Journal(ABC):
         with transaction(database):
             if not database.execute(_HAS_COLUMN, (self.positions,)).fetchone():
                 database.execute(_ADD_COLUMN.format(positions=self.positions))
-            database.execute(f"DELETE FROM {self.positions} WHERE id NOT IN ({', '.join('?' * len(ids))})", ids)
+            if not keeps_others:
+                database.execute(f"DELETE FROM {self.positions} WHERE id NOT IN ({', '.join('?' * len(ids))})", ids)
             database.executemany(f"INSERT OR IGNORE INTO {self.positions} (id) VALUES (?)", zip(ids))
             if not ids or not database.execute(f"SELECT 1 FROM {self.entries}_mark WHERE mark = {mark}").fetchone():
                 self._begin_again(mark)

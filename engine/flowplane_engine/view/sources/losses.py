@@ -34,7 +34,7 @@ class Skipping(msgspec.Struct):
 
     def is_over(self, now: int, used_count: int, calm_ms: int) -> bool:
         """Return whether it has ended. A quiet topic does not show that its sender was fixed, so that takes longer."""
-        return now - self.last_at > (calm_ms if used_count > self.used_count else DAY)
+        return now - self.last_at > (calm_ms if used_count > self.used_count and self.count >= _MIN_SKIPS else DAY)
 
 
 def find_losses(source_id: str, loss: Loss | None, skipping: Skipping | None, now: int) -> Iterator[Stall]:

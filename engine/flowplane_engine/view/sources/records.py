@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 NO_VALUE: Final = "The record has no value."
 _PREFIX: Final = "ce_"
+_SCHEMA_PREFIX_BYTES: Final = 5
 _NULL: Final = msgspec.Raw(b"null")
 _JSON_ERRORS: Final = (msgspec.DecodeError, UnicodeError, RecursionError)
 
@@ -136,13 +137,21 @@ def _find_correlation_key(content: _Content, record: Record, place: str) -> str:
         case "subject":
             key = to_key(content.subject)
         case "key":
-            with suppress(UnicodeError):
-                key = to_key((record.key or b"").decode())
+            key = _read_key(record.key or b"")
         case _:
             key = find_key(content.data, split_path(place)[1:])
     if key is None:
         raise Unusable(f"The record has no {place} that is a number, or a text of up to {MAX_KEY_LENGTH} characters.")
     return key
+
+
+def _read_key(content: bytes) -> str | None:
+    """Return a record's key, unless it is binary. With a Schema Registry's prefix it must be JSON."""
+    if content.startswith(b"\0"):
+        return find_key(content[_SCHEMA_PREFIX_BYTES:], [])
+    with suppress(UnicodeError):
+        return to_key(content.decode())
+    return None
 
 
 def _read_header(record: Record, name: str) -> str:

@@ -41,11 +41,12 @@ def diagnose_messages(database: sqlite3.Connection, name: str, keys: Sequence[st
 
 def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], waiting: list[str]) -> tuple[str, str, str]:
     query = f"SELECT correlation_key {_WAITING} AND correlation_key IN ({', '.join('?' * len(sent))}) LIMIT 1"
-    if same := database.execute(query, (name, *sent)).fetchone():
+    pairs = [(key, own) for key, own in _pair_keys(sent, waiting) if key != own]
+    if not pairs and (same := database.execute(query, (name, *sent)).fetchone()):
         facts = f"An instance now waits with the key {_quote(same[0])}, but that message had expired before."
         return f"“{name}” comes too early", facts, "Publish these messages again, and raise their time to live."
     summary = f"“{name}” comes with keys that no instance waits for"
-    if pairs := _pair_keys(sent, waiting):
+    if pairs:
         listed = "; ".join(f"{_quote(key)} was sent, and {_quote(own)} is awaited" for key, own in pairs[:_SHOWN])
         advice = "Keys have to be exactly equal, also in case. Correct the sender, and publish these messages again."
         return summary, f"Some keys nearly match: {listed}.", advice

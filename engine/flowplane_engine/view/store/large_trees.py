@@ -36,15 +36,21 @@ _MEASURE: Final = f"""
 UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(CAST(value AS BLOB))) FROM variables WHERE instance IN {_TREE})
 WHERE root = ?1"""
+_NEXT_SIZES: Final = f"""
+SELECT key, (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance = i.key)
+    + (SELECT total({ROW_BYTES} + size) FROM variables WHERE instance = i.key)
+FROM instances i WHERE key > ? ORDER BY key LIMIT 2000"""
+# An earlier release has not said which rows are final. All are, once their instance has ended.
+_IS_FINAL: Final = "(is_final OR (SELECT state FROM instances WHERE key = elements.instance) != 'active')"
 _NTH_ELEMENT: Final = f"SELECT key FROM elements WHERE instance IN {_TREE} ORDER BY key {{}} LIMIT 1 OFFSET ?2"
 _ENDED_CALLS: Final = f"""
 SELECT key FROM instances WHERE root = ? AND key BETWEEN ? AND ? AND +state != 'active'
 ORDER BY key LIMIT {_INSTANCES_AT_ONCE}"""
 _WITH_ELEMENTS: Final = f"""
-SELECT DISTINCT instance FROM elements WHERE instance IN {_TREE} AND key BETWEEN ?2 AND ?3 AND is_final"""
+SELECT DISTINCT instance FROM elements WHERE instance IN {_TREE} AND key BETWEEN ?2 AND ?3 AND {_IS_FINAL}"""
 _OMIT: Final = f"""
 INSERT INTO omitted_elements SELECT key, ended_at FROM elements
-WHERE instance = ?1 AND key BETWEEN ?2 AND ?3 AND is_final AND key != instance
+WHERE instance = ?1 AND key BETWEEN ?2 AND ?3 AND {_IS_FINAL} AND key != instance
     AND key NOT IN (SELECT owner FROM incidents WHERE instance = ?1)
     AND NOT EXISTS (SELECT 1 FROM instances WHERE caller = elements.key)
 ORDER BY key LIMIT {_ELEMENTS_AT_ONCE}"""
@@ -79,6 +85,8 @@ class LargeTrees:
     def shorten(self) -> Iterator[None]:
         """Delete what they can do without. Yields between transactions."""
         execute = self._database.execute
+        if not execute("SELECT 1 FROM tree_sizes WHERE root = 0").fetchone():
+            yield from self._find_earlier()
         query = f"SELECT root, NOT EXISTS ({_RUNS}), has_changed {self._large}"
         for root, has_ended, has_changed in execute(query).fetchall():
             if not (has_ended or has_changed) or not self._is_large(root):
@@ -90,6 +98,16 @@ class LargeTrees:
             if self._is_large(root) and has_ended:
                 yield from self._delete_between(root, root, 2**63 - 1)
                 execute("DELETE FROM tree_sizes WHERE root = ?", (root,))
+
+    def _find_earlier(self) -> Iterator[None]:
+        """Charge the rows that an earlier release has stored, once. The root 0 says that this is done."""
+        database, key, sampler = self._database, 0, TreeSampler(self._database)
+        while instances := database.execute(_NEXT_SIZES, (key,)).fetchall():
+            with transaction(database):
+                for key, size in instances:
+                    sampler.count(key, int(size))
+            yield
+        database.execute("INSERT INTO tree_sizes VALUES (0, 0, 0)")
 
     def _is_large(self, root: int) -> bool:
         self._database.execute(_MEASURE, (root,))

@@ -5,6 +5,7 @@ from aiokafka.admin import NewTopic
 from flowplane_engine.view.kafka.metadata import TopicsRequest
 from flowplane_engine.view.sources.formats import explain_format
 from flowplane_engine.view.sources.losses import Skipping
+from flowplane_engine.view.sources.records import _read_key
 from flowplane_engine.view.times import DAY, HOUR
 from tests.cluster.client import wait_until
 from tests.node.process import suspend
@@ -67,3 +68,8 @@ def test_skipping_ends_sooner_once_records_are_used():
 
 def test_a_broker_without_topic_ids_gets_an_earlier_request():
     assert TopicsRequest(["orders"], may_create=False).prepare({3: (0, 9)}).API_VERSION == 5
+
+
+def test_a_key_loses_its_prefix_and_a_binary_one_is_no_key():
+    keys = b"A-1", PREFIX + b'"A-1"', PREFIX + b"\x06A-1", (17).to_bytes(8)
+    assert list(map(_read_key, keys)) == ["A-1", "A-1", None, None]

@@ -81,6 +81,7 @@ class TransitionJournal(Journal):
     """Has variables only while an export wants them."""
 
     entries = "transitions"
+    is_shared = True
     positions = "transition_positions"
     schema = """
     CREATE TABLE IF NOT EXISTS transitions (number INTEGER PRIMARY KEY AUTOINCREMENT, noted_at INT, change TEXT,
