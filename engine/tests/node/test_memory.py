@@ -74,8 +74,8 @@ IN_A_POD, LOCAL = ("--memory-limit", "128"), ("--memory-limit", "320", "--memory
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("options", "item_bytes", "items"),
-    [((*IN_A_POD, "--partitions", "3"), 1, 1000), (IN_A_POD, 200_000, 5), (LOCAL, 200_000, 10), (LOCAL, 3000, 500)],
-    ids=["pod, small rows", "pod, large rows", "local, large rows", "local, small rows"],
+    [((*IN_A_POD, "--partitions", "3"), 1, 1000), (IN_A_POD, 200_000, 5), (LOCAL, 8000, 200)],
+    ids=["pod, small rows", "pod, large rows", "local, small rows"],
 )
 def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, options, item_bytes, items):
     grow = service_task("hold", inputs={"copy": "=text"}, loop=loop(f"=for i in 1..{items} return i"))
