@@ -147,6 +147,11 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
             assert_never(desired.lifecycle)
 
 
+def is_applied(desired: DesiredCluster, observed: ObservedCluster) -> bool:
+    """Return whether all desired nodes respond with the desired configuration, healthy or not."""
+    return all(node.responds and node.digest == desired.digest for node in _observed_nodes(desired.node_ids, observed))
+
+
 def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     """Return whether all desired nodes are healthy, so that one of them can be taken down."""
     return observed.available and all(node.healthy for node in _observed_nodes(desired.node_ids, observed))

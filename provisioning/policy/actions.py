@@ -228,8 +228,7 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     ends_at = known.attempts.rollout_deadline
     if ends_at is None or ends_at >= known.attempts.now or planner.is_steady(known.desired, known.observed):
         return None
-    nodes = map(known.observed.node, known.desired.node_ids)
-    is_applied = all(node.responds and node.digest == known.desired.digest for node in nodes)
+    is_applied = planner.is_applied(known.desired, known.observed)
     if is_applied and known.resize and known.resize.added_memory_mib > 0 and not known.is_rollout:
         return None  # less memory would not cure it, and the engine may no longer fit into that
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())

@@ -10,6 +10,8 @@ from provisioning import selectors as read
 from provisioning.enums import OperationKind, StepKind
 from provisioning.errors import (
     ClusterQuarantined,
+    DataDamaged,
+    DataMissing,
     NoCapacity,
     RegionUnreachable,
     ResizeFailed,
@@ -78,7 +80,10 @@ def temporary_failure(
 ) -> ReconcileResult:
     """Return the result for an error that is retried with backoff."""
     if inputs.resize and isinstance(error, NoCapacity):
-        return _failed_resize(inputs, observed, action, error)
+        # A suspended cluster holds no room, so its larger size would fit even less.
+        resumes_smaller = inputs.situation.operation is OperationKind.RESUME and inputs.resize.added_memory_mib < 0
+        if not resumes_smaller:
+            return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
     message, unreachable_since = error.message, inputs.situation.region.unreachable_since
     if isinstance(error, RegionUnreachable) and unreachable_since is not None:
@@ -111,11 +116,13 @@ def _failed_resize(
 ) -> ReconcileResult:
     """Go back to the previous size. A change that has superseded the resize continues with that size."""
     assert inputs.resize is not None
+    lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(observed and observed.damage)
+    data = "" if lacks_data else ", with its data"
     return ReconcileResult(
         observed,
         action,
         error_code=error.code,
-        error_message=f"{error.message} The cluster goes back to the size “{inputs.resize.previous}”, with its data.",
+        error_message=f"{error.message} The cluster goes back to the size “{inputs.resize.previous}”{data}.",
         is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
         reverts_size=True,
         due_in_seconds=0.0,

@@ -203,14 +203,26 @@ def _with_new_exits(inputs: read.ReconcileInput, observed: ObservedCluster | Non
 
 
 def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is_start: bool) -> dict[str, Any]:
-    """Set the deadline of a rollout or resize when its engine starts. A resize is final once it has converged."""
+    """Set the deadline of a rollout or resize when its engine starts. End a resize that is final."""
     row = inputs.row
-    if row.previous_size_id and _is_converged(result):
+    is_final = bool(row.previous_size_id) and _is_resize_final(inputs, result)
+    if is_final and not row.is_rolling_out:
         return {"previous_size_id": None, "rollout_deadline": None}
-    needs_deadline = (row.is_rolling_out or inputs.resize) and row.rollout_deadline is None
+    fields: dict[str, Any] = {"previous_size_id": None} if is_final else {}
+    is_resizing = inputs.resize and inputs.desired.lifecycle is Lifecycle.RUNNING
+    needs_deadline = (row.is_rolling_out or is_resizing) and row.rollout_deadline is None
     if needs_deadline and (is_start or _runs_desired_state(inputs, result.observed)):
-        return {"rollout_deadline": inputs.now + ROLLOUT_TIMEOUT}
-    return {}
+        fields["rollout_deadline"] = inputs.now + ROLLOUT_TIMEOUT
+    return fields
+
+
+def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether the cluster runs with its size. An engine that responds with more memory may not fit into less."""
+    desired, observed = inputs.desired, result.observed
+    if desired.lifecycle is not Lifecycle.RUNNING or observed is None:
+        return result.finishes_deletion
+    has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
+    return _is_converged(result) or (has_grown and planner.is_applied(desired, observed))
 
 
 def _should_reset_start_attempts(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
@@ -259,11 +271,16 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     operation.save()
     if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
         _roll_back(operation, operation.kind, rolled_back_fields(operation))
-    if result.reverts_size or (result.is_rolled_back and inputs.resize):
+    if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
         _roll_back(operation, OperationKind.RESIZE, previous_size_fields(inputs.row))
     if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
         drills.record_failure(inputs.row, result.error_message)
     return operation
+
+
+def _takes_size_back(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether a rollback includes the size. A cluster that is suspended again tries it when it resumes."""
+    return inputs.resize is not None and "lifecycle" not in operation.changes and not _is_resize_final(inputs, result)
 
 
 def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:

@@ -11,7 +11,6 @@ from provisioning import selectors as read
 from provisioning.enums import OperationKind
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
-from provisioning.spec import Lifecycle
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
 # takes minutes.
@@ -52,9 +51,9 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
 
 
 def fallback_size(row: Cluster, target: str) -> str | None:
-    """Return the size to go back to if a change to `target` fails: the last one with which the cluster converged."""
+    """Return the size to go back to if a change to `target` fails: the last one with which the cluster ran."""
     proven = row.previous_size_id or row.size_id
-    return proven if row.was_healthy and row.lifecycle == Lifecycle.RUNNING and proven != target else None
+    return proven if row.was_healthy and proven != target else None
 
 
 def previous_size_fields(row: Cluster) -> dict[str, Any]:

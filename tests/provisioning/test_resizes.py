@@ -121,3 +121,43 @@ def test_the_database_refuses_to_change_a_row_under_its_clusters(alice, cluster)
         Region.objects.filter(pk="pretend").update(domain="other.example")
 
     assert Size.objects.filter(pk="micro").update(name="Tiny", is_offered=False)
+
+
+def test_more_memory_is_final_once_the_engine_responds(alice, region, cluster):
+    resize(alice, cluster, "small-plus")
+    reconcile_now(cluster, 2)
+    region.clusters[cluster.pk].blocked[0] = NodeStatus.MEMORY_LOW
+    reconcile_now(cluster, 2)
+    assert sizes_of(cluster) == ("small-plus", None, None)
+
+    region.faults["reserve"] = [NoCapacity("No memory.")]
+    resize(alice, cluster, "single-4g")
+    reconcile_now(cluster, 3)
+    assert (sizes_of(cluster), region.verbs().count("stop")) == (("small-plus", None, None), 1)
+
+
+@pytest.mark.parametrize("resizes_first", [True, False])
+def test_a_resize_goes_back_across_a_suspension(alice, region, cluster, resizes_first):
+    if resizes_first:
+        resize(alice, cluster, "micro")
+    services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    reconcile_until_idle(cluster)
+    if not resizes_first:
+        resize(alice, cluster, "micro")
+        reconcile_until_idle(cluster)
+    region.faults["start"] = [NoCapacity("No memory.")]
+    services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    reconcile_now(cluster)
+    assert sizes_of(cluster) == ("micro", "small", None)
+
+    region.crash_on_start = True
+    reconcile_now(cluster, 6)
+    assert sizes_of(cluster) == ("small", None, None)
+
+
+def test_a_resize_that_finds_no_data_does_not_promise_it(alice, region, cluster):
+    resize(alice, cluster, "micro")
+    del region.clusters[cluster.pk]
+    reconcile_now(cluster)
+
+    assert latest_operation(cluster, alice).error_message.endswith("goes back to the size “Small”.")
