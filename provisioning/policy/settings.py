@@ -20,7 +20,7 @@ def _effect_of(field: str, before: Any, after: Any, lost_backups: int) -> str:
             return f"Keeping {after} instead of {before} scheduled backups deletes the older ones."
         case "backup_every_hours" if not after:
             return "Without a schedule, no further backups are taken."
-        case "backup_every_hours" if after < before and lost_backups:
+        case "backup_every_hours" if (after < before or not before) and lost_backups:
             return "More frequent backups replace the older ones sooner, unless you also keep more of them."
         case "archive_days" if after < before:
             return f"The log archive loses {before - after} of its {before} day{'s' if before > 1 else ''}."

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import timedelta
+
+from django.db.models.functions import Now
 
 from provisioning import policy
 from provisioning.enums import BackupState, OperationKind, StepKind
@@ -69,10 +72,29 @@ def count_lost_backups(row: Cluster, changes: Changes) -> int:
     """Return how many scheduled backups lie beyond the number, or the time, that a changed schedule keeps."""
     kept_before, kept = changes.get("backups_kept", (row.backups_kept,) * 2)
     hours_before, hours = changes.get("backup_every_hours", (row.backup_every_hours,) * 2)
-    if 0 < hours < hours_before:
-        # Seven hourly backups cover the time of none of seven daily ones.
-        kept = kept * hours // hours_before
-    return len(surplus_backups(row, kept=kept)) if kept < kept_before else 0
+    is_faster = hours > 0 and (not hours_before or (hours < hours_before and kept * hours < kept_before * hours_before))
+    if not is_faster:
+        return len(surplus_backups(row, kept=kept)) if kept < kept_before else 0
+    # The previous settings say nothing about the backups' ages, because they may be only a moment old.
+    too_old = Backup.objects.filter(
+        pk__in=surplus_backups(row, kept=0), created_at__lt=Now() - timedelta(hours=kept * hours)
+    )
+    # Such a schedule takes its first backup at once.
+    return len(surplus_backups(row, kept=kept - 1).union(too_old.values_list("pk", flat=True)))
+
+
+def describe_lost_labels(operation: Operation) -> tuple[str, ...]:
+    """Warn if a backup's data goes to a region with fewer labels. Older clusters have not stored what they require."""
+    row = operation.cluster
+    if operation.kind not in (OperationKind.CREATE, OperationKind.RESTORE_BACKUP) or row.data_source is None:
+        return ()
+    source = row.data_source.cluster.region
+    missing = ", ".join(sorted(set(source.labels) - set(row.region.labels)))
+    warning = (
+        f"The region “{row.region_id}” lacks {missing}, which the original’s region “{source.slug}” has. Check that "
+        "the data may go there."
+    )
+    return (warning,) if missing else ()
 
 
 def _describe_backups(count: int, when: str) -> tuple[str, ...]:

@@ -3,7 +3,7 @@
 import pytest
 
 from provisioning import periodic, selectors, services
-from provisioning.models import Channel, Region
+from provisioning.models import Channel, Cluster, Region
 from provisioning.services import regions
 from provisioning.services.undo import soft_delete_cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
@@ -70,3 +70,11 @@ def test_a_release_that_a_region_lacks_is_not_offered_there(alice, region, fake_
         assert f"does not have release {LATER_RELEASE}" in error.message
     Region.objects.filter(pk="pretend").update(max_clusters=100)
     assert create(alice, channel="next", region="").region_id == "local"
+
+
+def test_a_preview_warns_of_labels_that_the_original_has_not_stored(alice, german):
+    Cluster.objects.filter(pk=german.pk).update(required_labels=[])
+    for slug, is_warned in (("us", True), ("pretend", False)):
+        request = cluster_request(name="copy", region=slug, from_backup=make_backup(german).pk)
+        preview = services.preview(services.create_cluster, actor=alice.actor, request=request)
+        assert ("lacks country=de" in preview.warnings[0]) is is_warned

@@ -1,5 +1,7 @@
 """Who may change a setting that deletes or lifts a guard, and what previews say is lost."""
 
+from datetime import timedelta
+
 import pytest
 from django.urls import reverse
 
@@ -20,7 +22,7 @@ def cluster(alice, region):
     Cluster.objects.filter(pk=cluster.pk).update(is_protected=True, backup_every_hours=24)
     for number in range(7):
         tested = {} if number else {"verified_at": database_now(), "recovery_seconds": 1, "loss_seconds": 1}
-        make_backup(cluster, reason="scheduled", **tested)
+        make_backup(cluster, reason="scheduled", created_at=database_now() - timedelta(days=6.4 - number), **tested)
     return cluster
 
 
@@ -82,3 +84,11 @@ def test_previews_name_what_no_backup_has(api, browser, alice, cluster):
         for lost in ("finished instances", "outside events", "monitors", "webhooks", "exports", "kafka sources"):
             assert lost in text.lower()
     assert client.delete(f"{CLUSTERS}/{cluster.pk}?dry_run=true&purge=true").json()["backups_deleted"] == 8
+
+
+@pytest.mark.parametrize(("kept", "before", "after", "deleted"), [(14, 12, 6, 2), (14, 2, 1, 5), (7, 0, 1, 6)])
+def test_lost_backups_are_counted_by_their_age(api, alice, bob, cluster, kept, before, after, deleted):
+    Cluster.objects.filter(pk=cluster.pk).update(backups_kept=kept, backup_every_hours=before)
+
+    assert patch(api(bob), cluster, backup_every_hours=after).status_code == 403
+    assert patch(api(alice), cluster, "?dry_run=true", backup_every_hours=after).json()["backups_deleted"] == deleted

@@ -19,7 +19,7 @@ from provisioning.policy.settings import destructive_settings
 )
 def test_only_one_direction_is_destructive(field, safer, riskier):
     assert destructive_settings({field: [safer, riskier]}, lost_backups=1).keys() == {field}
-    assert not destructive_settings({field: [riskier, safer]}, lost_backups=1)
+    assert not destructive_settings({field: [riskier, safer]}, lost_backups=1 if riskier else 0)
 
 
 def test_more_frequent_backups_that_delete_none_are_an_ordinary_change():
