@@ -8,12 +8,13 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind
+from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
 from provisioning.planner import Action, RepairDrift
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 # The reason of `Available` while the engine serves but cannot archive its log.
 _ARCHIVE_FAILING = "ArchiveFailing"
+_CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 _NAMES = tuple(field.name for field in fields(Condition))
 
 
@@ -74,7 +75,7 @@ def derive(
     applied = (ConditionStatus.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
     available_message = "" if available is ConditionStatus.TRUE else message
     if available is ConditionStatus.TRUE and observed and observed.client_failure:
-        available, reason, available_message = ConditionStatus.FALSE, "ClientsCannotConnect", observed.client_failure
+        available, reason, available_message = ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
     if available is ConditionStatus.TRUE and observed and observed.archive_failure and desired.archives_log:
         reason, available_message = _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
     progress = "Converged" if action is None else _camel_case(action.step)
@@ -143,6 +144,12 @@ def from_json(rows: Sequence[Mapping[str, Any]]) -> tuple[Condition, ...]:
 def code_of(condition: Condition) -> str:
     """Convert a condition's reason back to its error code."""
     return re.sub(r"(?<!^)(?=[A-Z])", "_", condition.reason).lower()
+
+
+def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
+    """Return whether the engine reported all its partitions healthy, even if clients cannot connect to it."""
+    is_cut_off = any(condition.reason == _CLIENTS_CANNOT_CONNECT for condition in conditions)
+    return is_cut_off or is_true(conditions, ConditionType.AVAILABLE)
 
 
 def archive_warning(conditions: Sequence[Condition]) -> str:

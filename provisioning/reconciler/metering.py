@@ -17,7 +17,6 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
-from provisioning.enums import ConditionType, is_true
 from provisioning.models import Cluster
 from provisioning.planner import Action, RemoveCluster, StopEngine
 from provisioning.spec import ObservedCluster
@@ -37,7 +36,7 @@ def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: 
     if row.drill_of_id is not None or not observed.available:
         return
     # It may be on a new timeline, and not every node knows what that has inherited.
-    is_first = row.usage_due_at is None or not is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE)
+    is_first = row.usage_due_at is None or not conditions.is_engine_healthy(conditions.from_json(row.conditions))
     # A later time than any interval allows means that the clock has gone back.
     if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
         return

@@ -18,9 +18,11 @@ from provisioning import conditions, sql
 from provisioning.conditions import archive_warning
 from provisioning.enums import (
     Condition,
+    ConditionType,
     FormerState,
     OperationKind,
     Phase,
+    is_true,
     summarize,
 )
 from provisioning.errors import Unmanaged
@@ -93,8 +95,8 @@ class ClusterDetail:
 
     @property
     def is_available(self) -> bool:
-        """Whether the engine reported all its partitions healthy."""
-        return self.situation.is_available
+        """Whether the engine reported all its partitions healthy, and clients can connect."""
+        return is_true(self.conditions, ConditionType.AVAILABLE)
 
     @property
     def is_managed(self) -> bool:

@@ -118,7 +118,7 @@ def last_observed(row: Cluster) -> ObservedCluster:
     stored = conditions.from_json(row.conditions)
     desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
     running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
-    available = is_true(stored, ConditionType.AVAILABLE)
+    available = conditions.is_engine_healthy(stored)
     node = ObservedNode(
         0, running=running, digest=desired.digest, release=row.release_id, responds=running, healthy=available
     )

@@ -13,14 +13,12 @@ from provisioning import conditions, policy
 from provisioning.enums import (
     OPEN_STATES,
     BackupState,
-    ConditionType,
     FormerState,
     OperationKind,
     OperationState,
     PauseReason,
     StepKind,
     StepState,
-    is_true,
 )
 from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
 from provisioning.situation import (
@@ -61,7 +59,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         rollout=_rollout_of(row),
         pause_reason=PauseReason(row.pause_reason),
         region=_status_of(row.region),
-        is_available=is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
+        is_available=conditions.is_engine_healthy(conditions.from_json(row.conditions)),
         is_protected=row.is_protected,
         is_temporary=row.drill_of_id is not None,
         is_archiving=row.archive_days > 0,

@@ -98,6 +98,7 @@ class FakeRegion:
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
     archive_failure: str = ""
+    client_failure: str = ""
     archived_ends: list[int] | None = None
     attention: int | None = None
     age_seconds: float = 0.0
@@ -154,6 +155,7 @@ class FakeRegion:
             else "",
             drift=cluster.drift,
             archive_failure=self.archive_failure,
+            client_failure=self.client_failure,
             attention=self.attention,
         )
 
