@@ -80,6 +80,11 @@ class Pod:
     def is_ready(self) -> bool:
         return self._condition("Ready").get("status") == "True" and not self.is_stopping
 
+    def started_seconds(self, now: datetime) -> float:
+        """Return how long a machine has had the pod, or 0 if none has."""
+        since = self._status.get("startTime") or self._condition("PodScheduled").get("lastTransitionTime")
+        return (now - parse_time(str(since))).total_seconds() if self.machine and since else 0.0
+
     def ready_seconds(self, now: datetime) -> float:
         """Return how long the pod has been ready, or 0 if it is not ready."""
         since = self._condition("Ready").get("lastTransitionTime")

@@ -7,29 +7,45 @@ node's volume can go. Each has a StatefulSet, because Flowplane may not create p
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from hashlib import sha256
 
 from provisioning.backends.kubernetes import apply
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
-from provisioning.backends.kubernetes.kinds import LIMITS, POD, QUOTA, STATEFUL_SET, Object, labels, meta, name_in
+from provisioning.backends.kubernetes.kinds import (
+    EVENT,
+    LIMITS,
+    POD,
+    QUOTA,
+    STATEFUL_SET,
+    Object,
+    labels,
+    meta,
+    name_in,
+)
 from provisioning.backends.kubernetes.names import CLAIM_PREFIX, COMPONENT, ENGINE, labels_of
-from provisioning.backends.kubernetes.pods import Pod, parse_time
+from provisioning.backends.kubernetes.pods import Pod, format_message, parse_time
 from provisioning.backends.kubernetes.workload import requested_by
-from provisioning.errors import NoCapacity, ReleaseUnavailable
+from provisioning.errors import NoCapacity, ReleaseUnavailable, ResizeFailed
 
 # An autoscaler needs a few minutes to add a machine.
 WAIT_SECONDS = 300.0
 SCHEDULING_SECONDS = 20.0
 # The kubelet tries a failed pull again after 10, 20 and 40 s.
 PULL_SECONDS = 90.0
+# A slow pull looks the same as a machine that never starts the pod.
+START_SECONDS = 600.0
 _COMPONENT = "reservation"
 _SELECTOR = f"{COMPONENT}={_COMPONENT}"
 # Enough for the container runtime to start a process.
 _MIN_MEMORY_MIB = 16
 _POD_QUOTAS = ("pods", "requests.cpu", "requests.memory", "limits.memory")
+# A quota names only what is exceeded. Other refusals, such as a pod count or a minimum, concern only the placeholder.
+_REFUSES_GROWTH = re.compile(r"requested: \S*(memory|(?<!limits\.)cpu)=|maximum (memory|cpu) usage")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +82,7 @@ def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
     Raises:
         NoCapacity: no machine had room in time.
         ReleaseUnavailable: the image cannot be pulled.
+        ResizeFailed: a placeholder for a larger node got a machine, but did not start.
     """
     beside, elsewhere = names = replacement.name(is_beside=True), replacement.name(is_beside=False)
     sets = {name_in(found): found for found in api.find(STATEFUL_SET, fenced.namespace, selector=_SELECTOR).items}
@@ -80,22 +97,58 @@ def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
     if elsewhere not in sets and any(pod.is_unschedulable for pod in pods):
         api.create(STATEFUL_SET, fenced.namespace, _placeholder(fenced, replacement, is_beside=False))
     seconds = (api.now - parse_time(str(meta(sets[beside])["creationTimestamp"]))).total_seconds()
-    return _judge_wait(replacement, pods, seconds)
+    if scheduled := [pod for pod in pods if pod.machine]:
+        return judge_start(replacement, scheduled, api.now)
+    refusal = ""
+    podless = next((sets[name] for name in names if name in sets and f"{name}-0" not in listed), None)
+    if podless and seconds >= SCHEDULING_SECONDS:
+        events = api.find(EVENT, fenced.namespace, fields="type=Warning").items
+        refusal = find_refusal(events, podless, own_quota=name_in(replacement.rendered[QUOTA.name]))
+    return judge_scheduling(replacement, pods, seconds, refusal)
 
 
-def _judge_wait(replacement: Replacement, pods: list[Pod], seconds: float) -> str:
-    if seconds >= PULL_SECONDS and any(pod.lacks_image for pod in pods):
+def find_refusal(events: Iterable[Object], placeholder: Object, *, own_quota: str) -> str:
+    """Return why the platform last refused a placeholder's pod, or "". Flowplane's own quota lifts with a delay."""
+    for event in sorted(events, key=lambda event: str(event.get("lastTimestamp") or ""), reverse=True):
+        reason = str(event.get("message", "")).partition("is forbidden: ")[2]
+        if reason and (event.get("involvedObject") or {}).get("uid") == meta(placeholder)["uid"]:
+            return "" if f"quota: {own_quota}," in reason else reason
+    return ""
+
+
+def judge_start(replacement: Replacement, pods: list[Pod], now: datetime) -> str:
+    """Judge placeholders that have a machine and have not started. Returns and raises like `reserve`."""
+    if any(pod.lacks_image and pod.started_seconds(now) >= PULL_SECONDS for pod in pods):
         raise ReleaseUnavailable(
             f"The region cannot pull the image of release {replacement.template.release}. An operator must provide it."
         )
-    if any(pod.machine for pod in pods):
+    if any(pod.started_seconds(now) < START_SECONDS for pod in pods):
         return "The engine keeps serving while the region pulls its image."
+    if not any(replacement.growth):
+        return ""
+    raise ResizeFailed(
+        "The region found room for the new size, but did not start a pod there in time. An operator must investigate.",
+        internal=" ".join(pod.explain_wait() for pod in pods),
+    )
+
+
+def judge_scheduling(replacement: Replacement, pods: list[Pod], seconds: float, refusal: str) -> str:
+    """Judge placeholders that have no machine, or no pod. Returns and raises like `reserve`."""
+    if refusal and not pods and not _REFUSES_GROWTH.search(refusal):
+        return ""  # no placeholder can prove anything here, and a resize that fails still goes back
     if seconds < (WAIT_SECONDS if any(replacement.growth) else SCHEDULING_SECONDS):
         return "The engine keeps serving while the region finds room for its restart."
     if not any(replacement.growth):
         return ""  # the region is too full for a placeholder, but the node fits into its own room
+    if refusal:
+        raise NoCapacity(
+            f"The region does not allow the pod that reserves room for the new size: {format_message(refusal)}",
+            resource="quota",
+        )
+    if not pods:
+        raise NoCapacity("The region did not create the pod that reserves room for the new size.", resource="quota")
     raise NoCapacity(
-        f"The region’s machines or quotas have no room for a node with {requested_by(replacement.template)[1]} MiB.",
+        f"The region’s machines have no room for a node with {requested_by(replacement.template)[1]} MiB.",
         resource="memory",
         internal=" ".join(pod.explain_wait() for pod in pods),
     )
