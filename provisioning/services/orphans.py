@@ -148,8 +148,10 @@ def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
     entries = {entry.cluster_id: entry for entry in _open_entries(region, OrphanKind.CLUSTER)}
     created = 0
     for cluster_id, item in found.items():
+        # An unreadable manifest is reported as empty, and the stored one may be its last copy.
+        manifest = item.manifest or (entries[cluster_id].manifest if cluster_id in entries else {})
         content: dict[str, Any] = {
-            "manifest": dict(item.manifest) | {"epoch": str(item.fencing_token)},
+            "manifest": dict(manifest) | {"epoch": str(item.fencing_token)},
             "found": list(item.parts),
             "since": item.since,
         }

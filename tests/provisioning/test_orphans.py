@@ -136,6 +136,13 @@ def test_orphan_is_recorded_but_not_touched(
     assert (entry.state, entry.ended_at is not None) == (OrphanState.GONE, True)
 
 
+def test_an_unreadable_manifest_does_not_replace_the_stored_one(region_row: RegionRow) -> None:
+    key = uuid4()
+    orphans.record_found(region_row, [FoundCluster(key, {"name": "lost"})])
+    orphans.record_found(region_row, [FoundCluster(key, fencing_token=3)])
+    assert Orphan.objects.get(cluster_id=key).manifest == {"name": "lost", "epoch": "3"}
+
+
 def test_orphan_is_removed_on_operator_request(region: FakeRegion, region_row: RegionRow) -> None:
     orphan = FoundCluster(uuid4(), parts=("a folder",), since=datetime(2026, 1, 1, tzinfo=UTC))
     orphans.record_found(region_row, [orphan])

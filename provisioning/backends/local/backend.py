@@ -102,7 +102,7 @@ class LocalBackend:
         require_supported_layout(desired)
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            EngineStarter(desired, cluster, self._region, self._settings, fencing_token).reserve()
+            EngineStarter(desired, cluster, self._region, self._settings, fencing_token).reserve(nodes)
         return ""
 
     @translate_os_errors()

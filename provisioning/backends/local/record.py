@@ -11,7 +11,7 @@ from typing import Any
 from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, PortBlock
-from provisioning.backends.local.process import ProcessId, read_boot_id
+from provisioning.backends.local.process import ProcessId, find_holders, read_boot_id
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import DesiredData, is_managed
 
@@ -36,9 +36,18 @@ class EngineRecord:
         Raises:
             RegionUnreachable: the record is damaged, so it is unknown whether an engine is running.
         """
-        record = read_json(node.record)
+        is_written = node.record.exists()
+        try:
+            record = read_json(node.record)
+        except RegionUnreachable as error:
+            if isinstance(error.__cause__, ValueError):
+                raise _damage_error(node, repr(error.__cause__)) from error
+            raise
         process = ProcessId.from_record(record)
         if process is None:
+            # A power failure can leave an empty record, but then no process has the lock.
+            if is_written and any(find_holders(node.lock)):
+                raise _damage_error(node, f"{node.record} names no process")
             return None
         try:
             return cls(
@@ -52,11 +61,7 @@ class EngineRecord:
                 str(record.get("restore_from", "")),
             )
         except (KeyError, TypeError, ValueError) as error:
-            raise RegionUnreachable(
-                f"The record of this cluster's node {node.node_id} is damaged: {node.record.name}. Restore it, or "
-                "remove it once that node no longer runs.",
-                internal=repr(error),
-            ) from error
+            raise _damage_error(node, repr(error)) from error
 
     def is_running(self) -> bool:
         return self.process.is_alive()
@@ -85,6 +90,14 @@ class EngineRecord:
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the process was started on this data."""
         return (self.timeline, self.restore_from) == (data.timeline, restore_from(data))
+
+
+def _damage_error(node: NodeFolder, internal: str) -> RegionUnreachable:
+    return RegionUnreachable(
+        f"The record of this cluster's node {node.node_id} is damaged: {node.record.name}. Restore it, or "
+        "remove it once that node no longer runs.",
+        internal=internal,
+    )
 
 
 def read_exit_status(node: NodeFolder) -> int:

@@ -71,9 +71,14 @@ class EngineStarter:
             for node in nodes:
                 self._launch(node, ports)
 
-    def reserve(self) -> None:
+    def reserve(self, node_ids: Iterable[int]) -> None:
         """Make the checks of `run` that are possible while the nodes still run, and hold their capacity."""
         _require_account(self.settings.engine_user)
+        nodes = [self.cluster.node(node_id) for node_id in node_ids]
+        self._refuse_lost_data(nodes)
+        others = ((node, find_running(node)) for node in self.cluster.nodes() if node not in nodes)
+        if any(record and record.stopping_seconds(node) is None for node, record in others):
+            self._require_shared_files()
         load_authority(self.settings.ca_cert, self.settings.ca_key)
         with exclusive_lock(self.region.capacity_lock):
             capacity.reserve(self.desired, self.cluster, self.region, self.settings)
@@ -106,7 +111,11 @@ class EngineStarter:
         running = [record for node in self.cluster.nodes() if (record := find_running(node)) is not None]
         if not all(record.has_data(self.desired.data) for record in running):
             raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
-        if running and not (read_secret(self.cluster) and read_ports(self.cluster.ports)):
+        if running:
+            self._require_shared_files()
+
+    def _require_shared_files(self) -> None:
+        if not (read_secret(self.cluster) and read_ports(self.cluster.ports)):
             raise RegionUnreachable(
                 "The file with this cluster's secret or ports is missing, so no node can join the running ones. An "
                 "operator can put it back. Otherwise suspend the cluster and resume it.",

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from provisioning.errors import NoCapacity
+from provisioning.backends.local.stopping import kill_node
+from provisioning.errors import NoCapacity, RegionUnreachable
 from tests.provisioning.backends.conftest import SMALL, LocalHarness, wait_until
 
 
@@ -55,3 +56,31 @@ def test_a_smaller_size_keeps_room_for_a_rollback_until_its_reservation_ends(har
 
     harness.backend.end_reservation(smaller, fencing_token=harness.next_token())
     assert harness.start(harness.desired()).is_running()
+
+
+def test_a_node_whose_data_is_lost_is_not_stopped(harness, cluster):
+    harness.node(cluster).data_marker.unlink()
+    with pytest.raises(RegionUnreachable, match="data"):
+        reserve_and_stop(harness, cluster)
+
+
+@pytest.mark.parametrize("name", ["secret", "ports"])
+def test_a_node_that_could_not_rejoin_is_not_stopped(harness, name):
+    desired = replace(harness.desired(), size=replace(SMALL, nodes=3, replication_factor=3, memory_mib=384))
+    harness.start(desired)
+    getattr(harness.folder(desired), name).unlink()
+
+    with pytest.raises(RegionUnreachable, match="secret or ports"):
+        reserve_and_stop(harness, desired)
+    assert not harness.backend.reserve(desired, desired.node_ids, fencing_token=harness.next_token())
+
+
+def test_a_record_without_a_process_is_damaged_only_while_its_node_runs(harness, cluster):
+    node = harness.node(cluster)
+    for content in ("{damaged", "[]", '{"pid": "x"}', ""):
+        node.record.write_text(content)
+        with pytest.raises(RegionUnreachable, match="is damaged"):
+            harness.backend.observe(cluster)
+
+    kill_node(node)
+    assert harness.start(cluster).is_running()
