@@ -48,7 +48,7 @@ def load_changes_by_book(book: PriceBook) -> dict[UUID, PriceChange]:
 
 
 def list_increases(organization_id: UUID, since: datetime) -> list[tuple[datetime, PriceChange]]:
-    """Return when and how new books raise an organization's prices, also in the future. Usually one query."""
+    """Return how books that begin or end raise an organization's prices, also in the future. Usually one query."""
     created_at = Subquery(Organization.objects.filter(pk=organization_id).values("created_at"))
     plan = Coalesce(
         Subquery(Subscription.objects.filter(organization=organization_id).values("plan")),
@@ -56,10 +56,11 @@ def list_increases(organization_id: UUID, since: datetime) -> list[tuple[datetim
         output_field=CharField(),
     )
     books = PriceBook.objects.filter(Q(organization=None) | Q(organization=organization_id), plan=plan)
-    starts = books.filter(valid_from__gte=since, published_at__gt=created_at).values_list("valid_from", flat=True)
+    spans = books.filter(Q(valid_from__gte=since) | Q(valid_until__gte=since), published_at__gt=created_at)
+    moments = {at for span in spans.values_list("valid_from", "valid_until") for at in span if at and at >= since}
     return [
         (at, change)
-        for at in sorted(set(filter(None, starts)))
+        for at in sorted(moments)
         for change in load_price_changes([organization_id], at).values()
         if change.is_increase
     ]

@@ -10,7 +10,7 @@ from django.db.models import Max
 
 from billing.models import Plan, Price, PriceBook
 from billing.pricing.changes import PriceChange
-from billing.selectors.price_changes import load_changes_by_book
+from billing.selectors.price_changes import load_changes_by_book, load_price_changes
 from billing.services.price_mails import announce_increases
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
@@ -34,7 +34,7 @@ def draft_next_version(*, actor: Actor, book_id: UUID) -> PriceBook:
 def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
     """Give a draft the next version, and freeze it. Without a `valid_from`, it applies from this second.
 
-    The organizations whose prices it raises get a mail.
+    The organizations whose prices rise when it begins or ends get a mail.
 
     Raises:
         Conflict: it is published already.
@@ -45,6 +45,8 @@ def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
     changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
     audit.record(actor, action="operator.pricebook.published", target=book, changes=changes)
     announce_increases(load_changes_by_book(book), book.valid_from)
+    if book.organization_id and book.valid_until:
+        announce_increases(load_price_changes([book.organization_id], book.valid_until), book.valid_until)
     return book
 
 

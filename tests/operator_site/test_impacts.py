@@ -112,3 +112,12 @@ def test_a_dearer_plan_is_announced(site, draft, alice):
     assert not add(site, Subscription, organization=alice.organization.pk, plan="team")
 
     assert ["new: €49.00" in sent.body for sent in price_mails()] == [True]
+
+
+def test_the_end_of_a_cheaper_book_is_announced(site, browser, draft, alice):
+    end = database_now() + timedelta(days=40)
+    PriceBook.objects.filter(pk=draft.pk).update(organization=alice.organization, monthly_fee=50, valid_until=end)
+    submit(site, reverse("admin:billing_pricebook_publish", args=[draft.pk]))
+
+    assert ["old: €0.50\n  new: €1.00" in sent.body for sent in price_mails()] == [True]
+    assert "€1.00 instead of €0.50" in browser(alice).get(reverse("console:notifications")).text
