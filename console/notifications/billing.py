@@ -47,7 +47,7 @@ def price_increases(actor: Actor) -> Iterator[Notification]:
     for at, change in list_increases(actor.organization, timezone.now() - SHOWN_FOR):
         detail = " ".join(f"{title}: {new} instead of {old}." for title, old, new in change.differences)
         title, url = f"Higher prices from {at.day} {at:%B %Y}", organization_url(actor, "billing_prices")
-        yield Notification(f"prices/{change.after.id}", title, "waits", url, detail)
+        yield Notification(f"prices/{change.after.id}/{at:%Y%m%d}", title, "waits", url, detail)
 
 
 def arrears(actor: Actor) -> Iterator[Notification]:
