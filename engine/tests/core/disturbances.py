@@ -40,7 +40,7 @@ def disturb(scenario, random, wait):
             process_id = wait.owner.element.process.id
             scenario.do(engine.pause_process, process_id)
             scenario.do(engine.set_variables, wait.owner.key, b'{"new":%d}' % random.randrange(2, 7))
-            if not isinstance(wait, Job):
+            if wait.key in engine.state.waits and not isinstance(wait, Job):
                 react(scenario, random, wait)
             scenario.wait(1)
             scenario.do(engine.pause_process, process_id, is_paused=False)
