@@ -166,9 +166,10 @@ class NodeProcess(NodeQueries):
 
     # Queries ----------------------------------------------------------------------------------------------------------
 
-    def request(self, path, method="GET"):
+    def request(self, path, method="GET", seconds=30):
         """Send a management request and return its status and body."""
         connection = UnixConnection(self.socket)
+        connection.timeout = seconds
         try:
             connection.request(method, path)
             response = connection.getresponse()

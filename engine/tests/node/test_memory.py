@@ -89,11 +89,13 @@ def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, opt
         # Together, these would need much more than the size.
         for job in node.take_jobs():
             node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
-        node.wait_until(lambda: node.status()["reason"] == "memory_full")
+        node.wait_until(lambda: node.status()["reason"] == "memory_full", seconds=200)
 
-        assert node.request("/snapshot", "POST")[0] == 200
+        # The fork has a low priority, so a busy machine makes it slow.
+        assert node.request("/snapshot", "POST", seconds=300)[0] == 200
         node.kill()
-        node.start()
+        node.launch()
+        node.wait_until(lambda: node.request("/readyz")[0] == 200, seconds=200)
 
         node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=keys[0]))
         assert 128 < max(megabytes) <= 384
