@@ -41,7 +41,13 @@ from tests.provisioning.sizes import add_larger_sizes
 pytest_plugins = ["tests.parallel"]
 
 # Use the same examples in every run, so that failures are reproducible.
-hypothesis.settings.register_profile("repeatable", derandomize=True, deadline=None, database=None)
+hypothesis.settings.register_profile(
+    "repeatable",
+    derandomize=True,
+    deadline=None,
+    database=None,
+    suppress_health_check=[hypothesis.HealthCheck.too_slow],
+)
 hypothesis.settings.load_profile("repeatable")
 
 

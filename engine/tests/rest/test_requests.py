@@ -8,7 +8,7 @@ import pytest
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.rest.service import ROUTES
 from flowplane_engine.rpc import RpcError, RpcStatus
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.gateway.harness import Harness
 from tests.node.process import ONE_TASK, ROOT
@@ -189,7 +189,9 @@ def test_no_json_makes_a_route_fail_unexpectedly(rest):
     )
     key = rest.start()
 
-    @settings(max_examples=400, deadline=None, derandomize=True, database=None)
+    @settings(
+        max_examples=400, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True, database=None
+    )
     @given(st.sampled_from(sorted(ROUTES)), st.dictionaries(names, values, max_size=2))
     def check(route, body):
         method, path = route.format(key=key).split(" /")

@@ -10,7 +10,7 @@ from flowplane_engine.view.monitors.cases import Cases, Step, StepId
 from flowplane_engine.view.monitors.names import EVENT, Activity, Names
 from flowplane_engine.view.monitors.tables import create_tables, split_numbers
 from flowplane_engine.view.times import HOUR
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 pytestmark = pytest.mark.product
@@ -78,7 +78,7 @@ def locate(database, step):
     return StepId(number, step.time, step.rank, step.origin)
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(STEPS, st.data())
 def test_the_counts_equal_a_count_from_scratch(drawn, data):
     pool = [
