@@ -34,7 +34,7 @@ def query_organizations_on(plan_id: str) -> QuerySet[Organization]:
 def load_price_changes(organization_ids: Collection[UUID], at: datetime) -> dict[UUID, PriceChange]:
     """Return the change of each of these organizations that gets another price book in this second."""
     currencies = load_currencies(organization_ids, Period.at(at))
-    before, after = _load_prices(currencies, at - _SECOND), _load_prices(currencies, at)
+    before, after = load_prices(currencies, at - _SECOND), load_prices(currencies, at)
     changes = {key: PriceChange(before[key], after[key], currency) for key, currency in currencies.items()}
     return {key: change for key, change in changes.items() if change.before.id != change.after.id}
 
@@ -83,6 +83,7 @@ def estimate_months(changes: Mapping[UUID, PriceChange], *, now: datetime) -> di
     }
 
 
-def _load_prices(currencies: Mapping[UUID, str], at: datetime) -> dict[UUID, PriceList]:
+def load_prices(currencies: Mapping[UUID, str], at: datetime) -> dict[UUID, PriceList]:
+    """Return the prices that apply to these organizations at a moment."""
     found = load_terms(currencies, Period.at(at))
     return {key: next(terms.prices for terms in parts if at < terms.until) or NO_PRICES for key, parts in found.items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 from uuid import UUID
 
@@ -10,7 +11,7 @@ from django.db.models import Max
 
 from billing.models import Plan, Price, PriceBook
 from billing.pricing.changes import PriceChange
-from billing.selectors.price_changes import load_changes_by_book, load_price_changes
+from billing.selectors.price_changes import load_changes_by_book, load_price_changes, load_prices
 from billing.services.price_mails import announce_increases
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
@@ -50,12 +51,17 @@ def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
     return book
 
 
-@transaction.atomic
 def preview_publication(book_id: UUID) -> dict[UUID, PriceChange]:
     """Return how publishing a draft would change each organization's prices. Raises like `publish_book`."""
-    changes = load_changes_by_book(_freeze(book_id))
-    transaction.set_rollback(True)
-    return changes
+    with transaction.atomic():
+        book = _freeze(book_id)
+        changes = load_changes_by_book(book)
+        transaction.set_rollback(True)
+    if book.valid_from != book.published_at:
+        return changes
+    # The prices in force may have begun in this very second, and the confirmation must find the same ones.
+    in_force = load_prices({key: change.currency for key, change in changes.items()}, database_now())
+    return {key: replace(change, before=in_force[key]) for key, change in changes.items()}
 
 
 def _freeze(book_id: UUID) -> PriceBook:
