@@ -2,6 +2,9 @@
 
 The tree's root gets one incident. Its jobs, timers and remaining steps then wait until that is resolved. This
 module has the budget of bytes, and `core.chains` that of steps.
+
+A stopped tree keeps its memory, and a faulty model is seldom started only once. So once memory is tight, the large
+trees of all partitions share one budget, and the processes that have exceeded it leave the rest to the others.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.events import IncidentReason, Step
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import MEGABYTE, Room
 
 if TYPE_CHECKING:
@@ -19,6 +23,17 @@ if TYPE_CHECKING:
 
 # Results that workers still deliver may take a stopped tree this far beyond its budget.
 _TOLERANCE = 1.25
+# One request can bring this much. Many smaller trees are ordinary load, which a shortage slows without incidents.
+_LARGE_BYTES = 4 * MEGABYTE
+# On the smallest size, a whole budget leaves hardly anything before a shortage.
+_SHARE_OF_SEVERAL = 0.75
+# A process is to blame for tight memory only if its own large trees take this share of the budget.
+_BLAMED_SHARE = 0.25
+# A tree of such a process may still grow by this much, so that a sound one can finish.
+_SLACK_BYTES = MEGABYTE // 4
+_COPIES = "Look for large variables that are copied to each item or called process."
+_RENEWAL = "Cancel it, or resolve this incident to allow as much again."
+_MORE_ROOM = "Cancel them. Or resize the cluster or raise its limit for an instance, and then resolve this incident."
 
 
 class StepHeld(Exception):
@@ -29,7 +44,6 @@ class Budgets:
     """A leader's limits.
 
     Attributes:
-        allowed_bytes: for the trees that may exceed `instance_bytes`, by their keys.
         just_stopped: the trees that the present run of steps has stopped.
     """
 
@@ -37,8 +51,10 @@ class Budgets:
         self, state: State, raise_incident: Callable[[ElementInstance, IncidentReason, str, Step, int], None]
     ) -> None:
         self.room = Room()
-        self.allowed_bytes: dict[int, int] = {}
         self.just_stopped: set[int] = set()
+        # By the keys of trees: their own budgets, and their sizes at which the shared one is checked next.
+        self._allowed_bytes: dict[int, int] = {}
+        self._check_at: dict[int, int] = {}
         self._state = state
         self._raise_incident = raise_incident
         self.read_limits()
@@ -54,34 +70,76 @@ class Budgets:
         self.read_limits()
         budget, state = self.instance_bytes, self._state
         large = (it for it in state.instances.values() if it.tree_size > budget // 2 and it.key not in state.stopped)
-        self.allowed_bytes = {it.key: it.tree_size + budget for it in large}
+        self._allowed_bytes = {it.key: it.tree_size + budget for it in large}
+
+    def begin_run(self) -> int:
+        """Begin a run of steps. Return the size beyond which a tree must ask `holds` before each step."""
+        self.just_stopped.clear()
+        if self.room.is_tight:
+            return _SLACK_BYTES
+        self._check_at.clear()
+        return self.instance_bytes
 
     def holds(self, instance: ElementInstance, growth: int = 0) -> bool:
         """Return whether an instance must wait. Stop its tree if that would be too large with these bytes."""
         root = instance.root
-        allowed = max(self.allowed_bytes.get(root.key, 0), self.instance_bytes)
-        if root.tree_size + growth > allowed and root.key not in self._state.stopped:
-            advice = "Look for large variables that are copied to each item or called process."
-            self.stop(instance, f"needs more than {allowed // MEGABYTE:,} MB of memory", advice)
-        return root.key in self.just_stopped or root.tree_size + growth > _TOLERANCE * allowed
+        size, allowed = root.tree_size + growth, max(self._allowed_bytes.get(root.key, 0), self.instance_bytes)
+        if root.key in self._state.stopped:
+            return root.key in self.just_stopped or size > _TOLERANCE * self._check_at.get(root.key, allowed)
+        if size > allowed:
+            self.stop(instance, f"needs more than {allowed // MEGABYTE:,} MB of memory", _COPIES)
+        elif self.room.is_tight and size > _SLACK_BYTES and self._exceeds_shared_budget(root, size):
+            self.stop(
+                instance, "cannot grow, because large instances of it nearly fill the memory", _COPIES, _MORE_ROOM
+            )
+        return root.key in self.just_stopped
+
+    def _exceeds_shared_budget(self, root: ElementInstance, size: int) -> bool:
+        if size <= self._check_at.setdefault(root.key, root.tree_size + _SLACK_BYTES):
+            return False
+        states = self._state, *self.room.list_others()
+        large = [it for state in states for it in state.instances.values() if it.tree_size > _LARGE_BYTES]
+        shared = self.instance_bytes * (1 if large == [root] else _SHARE_OF_SEVERAL)
+        own = sum(it.tree_size for it in large if it.element.id == root.element.id)
+        if sum(it.tree_size for it in large) > shared and own > _BLAMED_SHARE * self.instance_bytes:
+            return True
+        # Counting reads all instances.
+        self._check_at[root.key] = size + _LARGE_BYTES // 2
+        return False
+
+    def check_start(self, process_id: str) -> None:
+        """Raise `CommandRejected` while memory is tight and this process's stopped trees take much of it."""
+        if not self.room.is_tight:
+            return
+        stopped = (state.instances[key] for state in (self._state, *self.room.list_others()) for key in state.stopped)
+        size = sum(it.tree_size for it in stopped if it.element.id == process_id)
+        if size > _BLAMED_SHARE * self.instance_bytes:
+            raise CommandRejected(
+                RejectionCode.NO_ROOM,
+                f"Memory is nearly full, and {size // MEGABYTE:,} MB are taken by instances of {process_id!r} that "
+                "were stopped at a limit. Cancel those to start new ones.",
+            )
 
     def require_growth(self, instance: ElementInstance, size: int) -> None:
         """Raise `StepHeld` unless a step may add this many bytes."""
         if self.holds(instance, size) or not self.room.allows(size):
             raise StepHeld
 
-    def stop(self, instance: ElementInstance, excess: str, advice: str) -> None:
+    def stop(self, instance: ElementInstance, excess: str, advice: str, remedy: str = _RENEWAL) -> None:
         """Stop the tree around an instance."""
         root, process_id = instance.root, instance.element.process.id
         place = f"{instance.element.id!r}{'' if process_id == root.element.id else f' of {process_id!r}'}"
-        message = (
-            f"An instance of {root.element.id!r} {excess}.\nIt was stopped near {place}. {advice} "
-            "Cancel it, or resolve this incident to allow as much again."
-        )
+        message = f"An instance of {root.element.id!r} {excess}.\nIt was stopped near {place}. {advice} {remedy}"
         self.just_stopped.add(root.key)
         self._raise_incident(root, IncidentReason.LIMIT, message, Step.CONTINUE, root.key)
 
     def renew(self, root: ElementInstance) -> None:
         """Give a tree another budget, because a person lets it continue."""
-        before = self.allowed_bytes.get(root.key, self.instance_bytes)
-        self.allowed_bytes[root.key] = max(before, root.tree_size) + self.instance_bytes
+        before = self._allowed_bytes.get(root.key, self.instance_bytes)
+        self._allowed_bytes[root.key] = max(before, root.tree_size) + self.instance_bytes
+        self._check_at.pop(root.key, None)
+
+    def forget(self, root: ElementInstance) -> None:
+        """Drop what is known of a tree that has ended."""
+        self._allowed_bytes.pop(root.key, None)
+        self._check_at.pop(root.key, None)

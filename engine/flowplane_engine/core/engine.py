@@ -288,6 +288,7 @@ class Engine:
                 f"The process {process.id!r} has no start event without a trigger: "
                 "a message, timer, signal or condition starts it.",
             )
+        self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
         instance = self._tokens.start(
             process, variables, traceparent=self._tokens.choose_traceparent(variables, traceparent)

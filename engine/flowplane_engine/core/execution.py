@@ -104,7 +104,7 @@ class Execution:
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
         budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
-        stopped.clear()
+        watched_bytes = budgets.begin_run()
         while True:
             while steps or unchecked:
                 if unchecked:
@@ -118,7 +118,7 @@ class Execution:
                     self._postpone(instance, step)
                     tokens.chains.put_off(instance, self._state.now + PAUSE_MS)
                     continue
-                may_be_held = stopped or (instance.top or instance).tree_size > budgets.instance_bytes
+                may_be_held = stopped or (instance.top or instance).tree_size > watched_bytes
                 if may_be_held and budgets.holds(instance):
                     self._postpone(instance, step)
                     continue

@@ -37,12 +37,14 @@ class Room:
 
     Attributes:
         memory_bytes: the node's limit, or 0.
+        is_tight: memory is close to a shortage, or in one.
         refusal: during a shortage, why new work is rejected.
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
         list_others: returns this node's replicas of the other partitions.
     """
 
     memory_bytes: int = 0
+    is_tight: bool = False
     refusal: str = ""
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple

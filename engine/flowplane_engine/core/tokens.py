@@ -178,7 +178,7 @@ class Tokens:
         self.emit(ElementLeft(instance.key, how))
         if instance.element.scope is None:
             if parent is None:
-                self.budgets.allowed_bytes.pop(instance.key, None)
+                self.budgets.forget(instance)
                 is_completed = how is not Exit.TERMINATED
                 self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed))
             if instance.correlation_key:

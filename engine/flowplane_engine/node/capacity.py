@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 # The remainder lets running instances continue.
 LOW_MEMORY_SHARE: Final = 0.8
+# From here to a shortage, memory is kept for the processes that have not run away.
+_TIGHT_SHARE: Final = 0.7
 _CHECK_SECONDS: Final = 0.2
 _MEGABYTE: Final = 1024 * 1024
 # While memory is full, running instances may still grow into this much.
@@ -50,13 +52,16 @@ class Capacity:
 
     Attributes:
         fork: the last process that was started to write a snapshot.
+        is_tight: memory was close to a shortage, or in one, when `shortage` was last found.
     """
 
     def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
         """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
         self.disk = disk
         self.fork: BackgroundWork | None = None
+        self.is_tight = False
         self.memory_limit_bytes = memory_limit_bytes
+        self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
         self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
         self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes or inf
         self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
@@ -70,6 +75,11 @@ class Capacity:
     def memory_bytes(self) -> int:
         """The resident memory of this process."""
         return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE
+
+    @property
+    def full_bytes(self) -> int | None:
+        """The use at which memory is full. On a small size, that is below the limit."""
+        return int(self._full_bytes) if self.memory_limit_bytes else None
 
     @property
     def shortage(self) -> Shortage | None:
@@ -101,9 +111,10 @@ class Capacity:
             self._unchecked_bytes, self._next_check_at = 0, 0.0
 
     def _find_shortage(self) -> Shortage | None:
-        if (used := self.memory_bytes) >= self._low_bytes:
+        if (used := self.memory_bytes) >= self._tight_bytes:
             return_free_memory()
             used = self.memory_bytes
+        self.is_tight = used >= self._tight_bytes
         if self.disk.is_full:
             return Shortage.DISK_FULL
         if used >= self._full_bytes:

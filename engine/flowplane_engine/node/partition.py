@@ -278,6 +278,7 @@ class Partition:
         if (shortage := self._capacity.shortage) is not None or self.room.refusal:
             self.room.refusal = "" if shortage is None else shortage.message
             self.room.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
+        self.room.is_tight = self._capacity.is_tight
         complete_events, written_bytes = len(engine.events), engine.written_bytes
         self.counts.commands += 1
         try:

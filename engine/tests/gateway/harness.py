@@ -32,6 +32,7 @@ class Clock:
 class CapacitySource:
     shortage = None
     memory_limit_bytes = 0
+    is_tight = False
 
     def note_growth(self, size):
         pass

@@ -1,0 +1,89 @@
+"""While memory is tight, the large instances of all partitions share one budget."""
+
+import pytest
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.core.room import MEGABYTE, Room
+from tests.bpmn import build as b
+from tests.core.growth import PAY, each
+from tests.core.scenario import Scenario
+
+MODELS = (
+    b.process(b.start(), PAY, process_id="other"),
+    *(
+        b.process(b.start(), b.service_task("check"), b.call("call", "other", loop=each()), process_id=name)
+        for name in ("faulty", "sound")
+    ),
+)
+
+
+def limited(megabytes=6):
+    scenario = Scenario(*MODELS, checks_each_command=False)
+    scenario.do(scenario.engine.set_limits, {"instance_megabytes": megabytes})
+    return scenario
+
+
+def start(scenario, process_id, megabytes):
+    return scenario.start({"items": [0] * 10 * megabytes, "text": "x" * (MEGABYTE // 10)}, process_id=process_id)
+
+
+def grow(scenario, process_id, megabytes):
+    key = start(scenario, process_id, megabytes)
+    scenario.complete("check")
+    return scenario.engine.state.instances[key]
+
+
+def tighten(scenario, *others):
+    scenario.engine.take_over(Room(is_tight=True, list_others=lambda: [it.engine.state for it in others]))
+
+
+@pytest.fixture
+def scenario():
+    """A partition, beside another on which two instances exceed the budget together."""
+    scenario, other = limited(), limited()
+    for _ in range(2):
+        grow(other, "faulty", 5)
+    assert not other.incidents()
+    tighten(scenario, other)
+    return scenario
+
+
+def test_only_the_process_that_has_filled_the_memory_is_stopped(scenario):
+    assert grow(scenario, "sound", 3).tree_size > 3 * MEGABYTE
+    assert grow(scenario, "faulty", 3).tree_size < MEGABYTE
+    (problem,) = scenario.problems()
+    assert problem.startswith("An instance of 'faulty' cannot grow")
+
+
+def test_a_retry_continues_only_with_a_higher_limit(scenario):
+    root = grow(scenario, "faulty", 3)
+    scenario.resolve()
+    scenario.wait(1)
+    assert root.tree_size < MEGABYTE
+
+    scenario.do(scenario.engine.set_limits, {"instance_megabytes": 20})
+    scenario.resolve()
+    scenario.wait(1)
+    assert len(scenario.jobs()) == 30
+
+
+def test_large_instances_that_grow_no_more_finish():
+    scenario = limited()
+    for _ in range(2):
+        grow(scenario, "faulty", 5)
+    tighten(scenario)
+    for _ in range(100):
+        scenario.complete("pay")
+    assert not scenario.active()
+
+
+def test_a_process_gets_no_new_instances_while_its_stopped_ones_fill_the_memory():
+    scenario = limited(1)
+    root = grow(scenario, "faulty", 2)
+    tighten(scenario)
+    with pytest.raises(CommandRejected, match="instances of 'faulty' that were stopped"):
+        start(scenario, "faulty", 1)
+    start(scenario, "sound", 1)
+
+    scenario.do(scenario.engine.cancel_instance, root.key)
+    start(scenario, "faulty", 1)
+    assert scenario.jobs() == ["check", "check"]
