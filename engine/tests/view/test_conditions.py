@@ -43,6 +43,7 @@ due < 2026-12-1
 at > 2026-12-27 10:00
 total > 1.000
 total != 100 EUR
+total != 5.
 total != $100
 id != A-1/A-2
 id != A-1\u200b
@@ -116,3 +117,15 @@ def test_a_value_in_any_scope_is_excluded_and_a_condition_that_excludes_nothing_
     for value, warnings in (("A-1", 0), ("a-1", 1)):
         body = {"action": {"type": "cancel"}, "filter": {"variable": [f"item != {value}"]}, "dry_run": True}
         assert len(shop.ask("repairs", method="POST", body=body)["warnings"]) == warnings
+
+
+@pytest.mark.parametrize(
+    ("condition", "skipped"), [("total > 100", "1 running instance"), ('total > "1"', "2 running")]
+)
+def test_a_preview_counts_the_values_that_an_order_cannot_compare(condition, skipped):
+    shop = ViewScenario(process(start(), service_task("pay")))
+    for total in (50, 150, "150"):
+        shop.start({"total": total})
+    body = {"action": {"type": "cancel"}, "filter": {"variable": [condition]}, "dry_run": True}
+    (warning,) = shop.ask("repairs", method="POST", body=body)["warnings"]
+    assert f"It skips {skipped}" in warning

@@ -39,7 +39,7 @@ _DATE_IN_WORDS: Final = re.compile(
 _THOUSANDS: Final = re.compile(r"-?[1-9]\d{0,2}\.\d00")
 # Amounts, the nulls of other languages, several values, and what is left of a bracket or a pattern.
 _NOT_EXCLUDING: Final = re.compile(
-    r"^([$€£¥]|(EUR|USD|GBP|CHF) ) ?\d[\d.]*$|^[\d.]++ ?([$€£¥]|EUR|USD|GBP|CHF)$|^\.\d+$|^\d+('\d{3})+$"
+    r"^([$€£¥]|(EUR|USD|GBP|CHF) ) ?\d[\d.]*$|^[\d.]++ ?([$€£¥]|EUR|USD|GBP|CHF)$|^-?\.\d+$|^-?\d+\.$|^\d+('\d{3})+$"
     r"|^(None|nil|undefined)$|\s(but|except|not)\s|\w~|\w\w&\w\w|^[^(]*\)|[^\d.]\d*%$|´"
 )
 _PHONE_NUMBER: Final = re.compile(r"\+\d[\d ]{6,}")

@@ -8,9 +8,13 @@ from flowplane_engine.view.api.instances import INSTANCE
 from flowplane_engine.view.api.request import Scope
 from flowplane_engine.view.api.rows import read_rows
 from flowplane_engine.view.api.tokens import describe_tokens
-from flowplane_engine.view.api.variable_filters import excludes_any, read_condition, read_values
+from flowplane_engine.view.api.variable_filters import count_other_types, excludes_any, read_condition, read_values
+from flowplane_engine.view.stalls.stall import count_of
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.view.api.conditions import VariableCondition
     from flowplane_engine.view.api.request import Json, ViewRequest
 
 _SAMPLES: Final = 10
@@ -34,10 +38,16 @@ def describe_preview(request: ViewRequest, instances: list[int], variable_filter
         "instance_count": len(instances),
         "conditions": [it.describe() for it in conditions],
         "samples": samples,
-        "warnings": [
-            f"The condition on “{it.variable}{it.members}” excludes no running instance that has this variable."
-            for it in conditions
-            if instances and it.operator[0] in "!<>" and not excludes_any(request.database, it)
-        ],
+        "warnings": [text for it in conditions for text in _warn(request, it, has_matches=bool(instances))],
         "preview_id": request.view.previews.add(instances),
     }
+
+
+def _warn(request: ViewRequest, condition: VariableCondition, *, has_matches: bool) -> Iterator[str]:
+    subject = f"The condition on “{condition.variable}{condition.members}”"
+    if has_matches and condition.operator[0] in "!<>" and not excludes_any(request.database, condition):
+        yield f"{subject} excludes no running instance that has this variable."
+    if condition.operator[0] in "<>" and (count := count_other_types(request.database, condition)):
+        compared, found = ("numbers", "text") if "number" in condition.types else ("texts", "a number")
+        skipped = count_of(count, "running instance")
+        yield f"{subject} compares {compared}. It skips {skipped} where the value is {found}."

@@ -52,6 +52,14 @@ def excludes_any(database: sqlite3.Connection, condition: VariableCondition) -> 
     return bool(database.execute(query, (condition.variable, *values)).fetchone())
 
 
+def count_other_types(database: sqlite3.Connection, condition: VariableCondition) -> int:
+    """Return how many running instances have text where an order compares numbers, or the reverse."""
+    types = "'text'" if "number" in condition.types else "'integer', 'real'"
+    test = f"CASE WHEN json_valid(value) THEN json_type(value, ?) END IN ({types})"
+    query = f"SELECT count(DISTINCT instance) FROM variables WHERE name = ? AND {test} AND {_IS_RUNNING}"
+    return int(database.execute(query, (condition.variable, _to_json_path(condition))).fetchone()[0])
+
+
 def _compile(condition: VariableCondition) -> tuple[str, list[Any]]:
     name = condition.variable
     if not condition.members and condition.operator == "exists":
