@@ -89,7 +89,7 @@ def limits_change(page: ViewPage) -> HttpResponse:
             form.add_error(None, error.message)
         else:
             return _finish(page, "The limits were changed.")
-    return page.render("limits_change", {"form": form}, status_of(form))
+    return page.render("limits_change", {"form": form, "memory_limit": answer["use"]["memory_limit"]}, status_of(form))
 
 
 @require_http_methods(["GET", "POST"])
@@ -100,7 +100,11 @@ def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
     if page.request.method == "POST":
         controls.pause_process(actor=page.actor, cluster=page.cluster, process_id=process_id, is_paused=is_paused)
         return _finish(page, f"The process was {'paused' if is_paused else 'resumed'}.")
-    return page.render("process_pause", {"name": process_id, "pauses": is_paused})
+    # Only the nodes know each process for certain, and a dry run is how they count its instances.
+    found = controls.cancel_instances(
+        actor=page.actor, cluster=page.cluster, process_id=process_id, body={"dry_run": True}
+    )
+    return page.render("process_pause", {"name": process_id, "pauses": is_paused, "count": found["count"]})
 
 
 @require_http_methods(["GET", "POST"])

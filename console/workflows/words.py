@@ -106,6 +106,8 @@ def token_reason(token: Json) -> str:
     """Say what a token waits for."""
     if token["incidents"]:
         return str(token["incidents"][0]["message"])
+    if token.get("is_held") and token_mark(token) != "runs":
+        return "Stands still: its process is paused, or the instance was stopped at a limit"
     if token["called_instance_key"]:
         return "Waits for the called process"
     if token["role"] in _WAITS_BY_ROLE or not token["waits"]:

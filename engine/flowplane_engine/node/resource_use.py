@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.message_quota import SHARE_FOR_ANY_NAME
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.room import MEGABYTE
+from flowplane_engine.node.capacity import return_free_memory
 from flowplane_engine.view.protocol import MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
 
 if TYPE_CHECKING:
@@ -66,6 +67,7 @@ class ResourceMeter:
     def measure(self, max_age_seconds: float = 0) -> ResourceUse:
         """Return the use."""
         if self._use is None or time.monotonic() - self._measured_at > max(max_age_seconds, self._rest_seconds):
+            return_free_memory()
             started_at, capacity, states = time.process_time(), self._node.capacity, self._node.list_states()
             files = [
                 *(it.xml for it in states[0].processes.values()),
@@ -73,7 +75,7 @@ class ResourceMeter:
             ]
             self._use = ResourceUse(
                 memory_size=capacity.memory_bytes,
-                memory_limit=capacity.memory_limit_bytes or None,
+                memory_limit=capacity.full_bytes,
                 processes=_measure_processes(states),
                 messages=_measure_messages(states),
                 unreceived_size=sum(state.messages.unreceived_bytes for state in states),
@@ -88,7 +90,7 @@ class ResourceMeter:
 
 
 def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
-    """Return the largest processes, and all that are paused."""
+    """Return the largest processes, and all that are paused or have a stopped instance."""
     uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for state in states for it in state.latest}
     for state in states:
         for root in state.instances.values():
@@ -96,10 +98,11 @@ def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
                 use = uses[root.element.id]
                 use.count += 1
                 use.size += root.tree_size
+                use.stopped_count += root.key in state.stopped
                 if root.tree_size > use.largest_size:
                     use.largest_key, use.largest_size = str(root.key), root.tree_size
     ranked = sorted(uses.values(), key=attrgetter("size"), reverse=True)
-    return [use for rank, use in enumerate(ranked) if rank < _MAX_ROWS or use.is_paused]
+    return [use for rank, use in enumerate(ranked) if rank < _MAX_ROWS or use.is_paused or use.stopped_count]
 
 
 def _measure_messages(states: Sequence[State]) -> list[MessageUse]:

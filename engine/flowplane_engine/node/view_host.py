@@ -181,7 +181,8 @@ class ViewHost:
         progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, node.capacity.disk.spare_bytes)
         progress.shortages, states = node.resources.list_shortages(), node.list_states()
         progress.use = node.resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
-        progress.paused, progress.stopped = states[0].controls.paused, [key for it in states for key in it.stopped]
+        progress.paused = states[0].controls.paused
+        progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
         return progress
 
     # The process ------------------------------------------------------------------------------------------------------

@@ -11,6 +11,7 @@ import msgspec
 from msgspec import UNSET, UnsetType
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
+from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.gateway.controls import MAX_SAMPLES
 from flowplane_engine.gateway.own_protocol import NewLimits, ProcessPause, Removal, Removed
 from flowplane_engine.rest.service import describe_error
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 PREFIX: Final = "/view/v1/"
 NO_STORE: Final = (("cache-control", "no-store"),)
+_PREVIEW_ID: Final = re.compile("[0-9]{1,18}(-[0-9]{1,18})*")
 _Megabytes: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 
 
@@ -37,7 +39,7 @@ class _Limits(Input, kw_only=True):
 
 class _Removal(Input, kw_only=True):
     dry_run: bool = False
-    preview_id: Annotated[str, msgspec.Meta(pattern="^[0-9]{1,18}(-[0-9]{1,18})*$")] | UnsetType = UNSET
+    preview_id: str | UnsetType = UNSET
 
 
 class _Deletion(_Removal, kw_only=True):
@@ -94,6 +96,13 @@ class ControlRoutes:
 
     async def _set_limits(self, request: Request) -> Json:
         given = {name: value or 0 for name, value in msgspec.to_builtins(request.read_body(_Limits)).items()}
+        memory = self._node.capacity.full_bytes
+        for name in ("instance_megabytes", "message_megabytes"):
+            if memory and given.get(name, 0) * MEGABYTE > memory:
+                raise Refused(
+                    f"A node's memory is full at {memory // MEGABYTE:,} MB, so a limit of {given[name]:,} MB would "
+                    "protect nothing. Give the cluster a larger size first."
+                )
         return self._describe_limits((await self._handlers["SetLimits"](NewLimits(given))).limits)
 
     def _describe_limits(self, chosen: dict[str, int]) -> Json:
@@ -119,7 +128,8 @@ class ControlRoutes:
         """A preview's id is each partition's last key, so what has come since neither blocks a removal nor is hit."""
         last_keys: dict[int, int | None] = dict.fromkeys(self._node.replicas)
         if body.preview_id is not UNSET:
-            last_keys = {partition_of_key(key): key for key in map(int, body.preview_id.split("-"))}
+            keys = body.preview_id.split("-") if _PREVIEW_ID.fullmatch(body.preview_id) else []
+            last_keys = {partition_of_key(key): key for key in map(int, keys)}
             if last_keys.keys() != self._node.replicas.keys():
                 raise Refused("This preview_id is not from a dry run on this cluster. Nothing was changed.")
         parts: list[Removed] = [

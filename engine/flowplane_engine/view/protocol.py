@@ -66,6 +66,7 @@ class ProcessUse(msgspec.Struct):
     largest_key: str | None = None
     largest_size: int = 0
     is_paused: bool = False
+    stopped_count: int = 0
 
 
 class MessageUse(msgspec.Struct):
@@ -98,7 +99,8 @@ class Progress(msgspec.Struct, tag=True):
         is_current: the node has read the logs to their ends.
         spare_bytes: the disk space that the engine does not need.
         shortages: the nodes that have each shortage now. `use` is there with any.
-        paused, stopped: the ids of the processes that a person has paused, and the instances stopped at a budget.
+        paused: the ids of the processes that a person has paused.
+        stopped: the process id of each instance that is stopped at a budget, by its key.
     """
 
     now: int
@@ -109,7 +111,7 @@ class Progress(msgspec.Struct, tag=True):
     shortages: dict[str, list[int]] = {}
     use: ResourceUse | None = None
     paused: tuple[str, ...] = ()
-    stopped: list[int] = []
+    stopped: dict[int, str] = {}
 
 
 class Tracing(msgspec.Struct, frozen=True):

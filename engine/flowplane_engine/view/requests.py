@@ -70,7 +70,8 @@ class Request:
         values: Json = {}
         for name, given in self.parameters.items():
             if name not in known:
-                raise Refused(f"There is no parameter {name[:100]!r} here, only: {', '.join(known) or 'none'}.")
+                others = f", only: {', '.join(known)}" if known else ". This request takes none in its address"
+                raise Refused(f"There is no parameter {name[:100]!r} here{others}.")
             texts, is_list = [text.strip() for text in given if text.strip()], known[name].default_factory is list
             if len(texts) > 1 and not is_list:
                 raise Refused(f"The parameter {name!r} is given more than once.")

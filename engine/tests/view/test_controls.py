@@ -70,6 +70,7 @@ def test_any_node_of_a_cluster_controls_all_partitions(tmp_path):
 def test_misspelt_messages_stop_at_their_quota_are_named_and_can_be_deleted(tmp_path):
     options = *VIEW, "--memory-limit", "256", "--partitions", "2"
     with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:
+        assert_refused(client.request("PATCH", "limits", json={"message_megabytes": 1000}), 400, "full at 256 MB")
         result_of(client.request("PATCH", "limits", json={"message_megabytes": 10}))
         message = {"name": "payd", "timeToLive": 3_600_000, "variables": {"text": TEXT}}
         assert_refused(send_until_refused(client, "messages/publication", **message), 503, "quota of 10 MB")
@@ -97,6 +98,25 @@ def test_a_node_that_is_short_of_memory_names_the_process_and_takes_its_messages
         assert "instances of “process”" in wait_for_shortage(client)["explanation"]
         client.post("messages/publication", name="paid", correlationKey="o-1")
         assert len(client.take_jobs("pay")) == 1
+
+
+@pytest.mark.faults
+def test_a_faulty_model_that_is_started_again_and_again_leaves_room_for_others(tmp_path):
+    options = "--memory-limit", "320", "--memory-size", "384", "--partitions", "3"
+    with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port, retries=True) as client:
+        client.deploy(b.process(b.start(), PAY))
+        client.deploy(b.process(b.start(), b.call("call", "process", loop=b.loop("=items")), process_id="big"))
+        start = {"processDefinitionId": "big", "variables": {"items": [0] * 2000, "text": TEXT}}
+
+        def is_refused_for_good():
+            refusal = send_until_refused(client, "process-instances", **start)
+            use = result_of(client.request("GET", "limits"))["use"]["processes"][0]
+            return "stopped at a limit" in refusal.text and use["stopped_count"] == use["count"] > 1
+
+        wait_until(is_refused_for_good)
+
+        key = client.start("process")
+        assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [key]
 
 
 @pytest.mark.faults
@@ -141,7 +161,8 @@ def test_a_timer_that_is_held_is_not_called_overdue(hold):
     scenario.engine.state.now += 600_000
     assert scenario.stalls() == [("overdue_timer", "pause", 1)]
 
-    setattr(scenario.view.follower.progress, hold, ["process" if hold == "paused" else key])
+    setattr(scenario.view.follower.progress, hold, ["process"] if hold == "paused" else {key: "process"})
     scenario.engine.state.now += 600_000
 
     assert scenario.stalls() == ([("paused_process", "process", 1)] if hold == "paused" else [])
+    assert scenario.ask("instances")["items"][0]["tokens"][0]["is_held"]

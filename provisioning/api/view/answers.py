@@ -30,6 +30,7 @@ _TOKEN = shape(
     "key element_id element_name element_kind role started_at worker? attempts failure? called_instance_key? stall_id?",
     waits=shape("Wait", "key kind name correlation_key? state? retries? due_at? element_id element_name")(many=True),
     incidents=shape("TokenIncident", "key reason message raised_at")(many=True),
+    is_held=serializers.BooleanField(required=False),
 )
 _INSTANCE = shape(
     "Instance",

@@ -60,7 +60,7 @@ _USE = shape(
     "ResourceUse",
     "memory_size unreceived_size version_count models_size disk_free_size",
     memory_limit=serializers.IntegerField(allow_null=True),
-    processes=shape("ProcessUse", "process_id count size largest_key? largest_size is_paused")(many=True),
+    processes=shape("ProcessUse", "process_id count size largest_key? largest_size is_paused stopped_count")(many=True),
     messages=shape("MessageUse", "name count size")(many=True),
     disk_sizes=serializers.DictField(child=serializers.IntegerField()),
 )

@@ -3,6 +3,7 @@
 import pytest
 
 from console.workflows.controls import LimitsForm
+from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
 from tests.conftest import set_role
@@ -50,6 +51,9 @@ def test_a_member_pauses_a_process_and_cancels_only_the_instances_shown(view, vi
     assert "stand still" in text_of(client, f"{view}/pause-process?name=zählen")
     assert "Resume process" in client.post(f"{view}/pause-process?name=zählen", follow=True).text
     assert "This process is paused" in text_of(client, f"{view}/processes/zählen")
+    assert "workers get none" in text_of(client, f"{view}/jobs")
+    wait_for(lambda: "Stands still" in text_of(client, f"{view}/instances") or None, seconds=60, what="The list")
+    assert client.get(f"{view}/pause-process?name=zahlen").status_code == 404
     page = client.get(url := f"{view}/cancel-instances?name=zählen")
     assert "Cancel 1 instance?" in page.text
     assert shown in page.text

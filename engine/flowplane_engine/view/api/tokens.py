@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.api.rows import read_rows
+from flowplane_engine.view.stalls.holds import is_held
 
 if TYPE_CHECKING:
     from flowplane_engine.view.api.request import Json, ViewRequest
@@ -31,10 +32,12 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
     """Return the first tokens of an instance, each with its waits, incidents, and the id of its stall."""
     database = request.database
     tokens = read_rows(database, _TOKENS, (instance_key, limit))
+    stands_still = is_held(database, request.view.follower.progress, instance_key)
     for token in tokens:
         key, step = int(token["key"]), token.pop("step")
         token["waits"] = read_rows(database, _WAITS, (key, step))
         token["incidents"] = read_rows(database, _INCIDENTS, (key,))
         stall = request.view.stalls.find_for_token(key, step)
         token["stall_id"] = stall.id if stall else None
+        token["is_held"] = stands_still
     return tokens

@@ -17,6 +17,15 @@ _RUNS: Final = """
 SELECT 1 FROM ({}) LEFT JOIN instances i ON i.key = instance LEFT JOIN instances top ON top.key = i.root
 WHERE coalesce(i.root, i.key, 0) NOT IN (SELECT value FROM json_each(?))
     AND coalesce(top.process_id, '') NOT IN (SELECT value FROM json_each(?))"""
+_WITH_ROOT: Final = (
+    "SELECT key, process_id FROM instances WHERE key IN (?1, (SELECT root FROM instances WHERE key = ?1))"
+)
+
+
+def is_held(database: sqlite3.Connection, progress: Progress, instance_key: int) -> bool:
+    """Return whether an instance stands still, because of a pause or a budget."""
+    rows = database.execute(_WITH_ROOT, (instance_key,)) if progress.paused or progress.stopped else ()
+    return any(key in progress.stopped or process_id in progress.paused for key, process_id in rows)
 
 
 class Holds:
@@ -36,7 +45,7 @@ class Holds:
             return False
         if stall.place.process_id in progress.paused:
             return True
-        holds = progress.stopped, progress.paused
+        holds = list(progress.stopped), progress.paused
         query, values = _RUNS.format(held.select("instance")), (*held.values, *map(json.dumps, holds))
         return any(holds) and not self._database.execute(query, values).fetchone()
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.follower import Follower
 
 _MAX_AGE_MS: Final = MINUTE
+_NAMED: Final = 3
 
 
 def find_own_lag(follower: Follower) -> list[Stall]:
@@ -27,6 +28,8 @@ def find_own_lag(follower: Follower) -> list[Stall]:
         summary = f"The view is {describe_duration(progress.now - since)} behind"
         explanation = "The engine writes its log faster than the view reads it. The engine is not affected."
         advice = "If a process is running away, pause it or cancel its instances. Otherwise give the cluster more CPU."
+        if stopped := sorted(set(progress.stopped.values()))[:_NAMED]:
+            explanation += f" It has stopped instances at a limit, of: {', '.join(f'“{it[:100]}”' for it in stopped)}."
     else:
         summary = f"The view is {describe_duration(progress.now - since)} behind"
         explanation = "The node that runs the view cannot read the log."

@@ -8,9 +8,11 @@ from flowplane_engine.view.protocol import MESSAGE_QUOTA
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
-    from flowplane_engine.view.protocol import Progress, ResourceUse
+    from flowplane_engine.view.protocol import ProcessUse, Progress, ResourceUse
 
 _NAMED: Final = 3
+# Of the largest use. Freeing a smaller one would not help.
+_NAMED_SHARE: Final = 0.01
 _MAX_NAME_LENGTH: Final = 100
 # The subject, summary and effect of each. A worse one comes later, and continues the same alert.
 _SHORTAGES: Final = {
@@ -38,7 +40,8 @@ class Shortages:
         for name, (subject, summary, effect) in _SHORTAGES.items():
             if name in progress.shortages and (use := progress.use) is not None:
                 users = sorted(_list_messages(use) + ([] if subject == "messages" else _list_others(use)), reverse=True)
-                largest = "; ".join(f"{text} ({_describe_size(size)})" for size, text, _ in users[:_NAMED])
+                named = [it for it in users[:_NAMED] if it[0] >= _NAMED_SHARE * users[0][0]]
+                largest = "; ".join(f"{text} ({_describe_size(size)})" for size, text, _ in named)
                 explanation = (
                     f"{effect} {_describe_files(use) if subject == 'disk' else ''}The most is taken by: {largest}."
                 )
@@ -60,16 +63,23 @@ def _list_messages(use: ResourceUse) -> list[tuple[int, str, str]]:
 
 
 def _list_others(use: ResourceUse) -> list[tuple[int, str, str]]:
-    advice = "Let these instances finish, or cancel those that nobody needs."
     models = f"{count_of(use.version_count, 'deployed version')} of models"
     return [
         *(
-            (it.size, f"{count_of(it.count, 'instance')} of “{it.process_id[:_MAX_NAME_LENGTH]}”", advice)
+            (it.size, f"{count_of(it.count, 'instance')} of “{it.process_id[:_MAX_NAME_LENGTH]}”", _advise(it))
             for it in use.processes
             if it.count
         ),
         (use.models_size, models, "Deploy new versions less often."),
     ]
+
+
+def _advise(use: ProcessUse) -> str:
+    if use.stopped_count:
+        return "Cancel the instances that were stopped at a limit."
+    if use.is_paused:
+        return "Resume the process, or cancel the instances that nobody needs."
+    return "Let these instances finish, or cancel those that nobody needs."
 
 
 def _describe_files(use: ResourceUse) -> str:
