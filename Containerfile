@@ -2,7 +2,7 @@
 #
 #   docker build --file Containerfile --tag registry.example/flowplane:0.2.0 .
 #
-# The testbed builds its image from this file too. testbed/recipe.py lists the commands that RUN may use.
+# The testbed builds its image from this file too. tools/testbed/recipe.py lists the commands that RUN may use.
 ARG SUITE=bookworm
 
 FROM debian:${SUITE}-slim AS system

@@ -12,8 +12,8 @@ PYTHON ?= python3
 BIN := .venv/bin
 SETUP := $(PYTHON) -m embedded.setup $(if $(filter command,$(origin PYTHON)),--this-python)
 EMBEDDED := $(BIN)/python -m embedded
-TESTBED := $(BIN)/python -m testbed
-PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
+TESTBED := $(BIN)/python -m tools.testbed
+PYTEST := $(BIN)/python -m tools.testbench -- $(BIN)/python -m pytest
 # With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the testbed.
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST)
 RUN_SUITES := exec $(BIN)/python -m tests.runner
@@ -170,51 +170,51 @@ chaos-samples: setup-servers ## Install each client of the Connect page and run 
 	$(PYTEST) -m chaos tests/e2e/test_samples.py $(ARGS)
 
 chaos-product: setup-development
-	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
+	$(BIN)/python -m tools.bench.chaos $(if $(SEED),--seed $(SEED))
 
 static-stability: setup-development ## Test engines with the control plane stopped for half an hour, under load
 	$(PYTEST) -s --off-seconds 1800 tests/e2e/test_static_stability.py
 
 screenshots: setup-browser ## Regenerate the screenshots in docs/images
-	$(BIN)/python -m embedded.screenshots
+	$(BIN)/python -m tools.screenshots.tour
 
 bench: bench-product bench-queue bench-engine bench-doors ## Run the product, queue, engine and API benchmarks in sequence (two idle cores; an hour)
 
 bench-product: setup-development ## Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
-	$(BIN)/python -m bench.figures
+	$(BIN)/python -m tools.bench.figures
 
 bench-first-demo: setup ## Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 5 minutes)
-	@$(BIN)/python -m bench.first_demo
+	@$(BIN)/python -m tools.bench.first_demo
 
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
-	$(BIN)/python -m bench.queue
+	$(BIN)/python -m tools.bench.queue
 
 bench-engine: setup-servers ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
-	@$(BIN)/python -m bench.engine $(ARGS)
+	@$(BIN)/python -m tools.bench.engine $(ARGS)
 
 bench-growth: setup-development ## Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)
 	@cd engine && ../$(BIN)/python -u -m benchmark.growth $(ARGS)
 
 bench-view: setup-development ## Measure the console's pages and the engine's view against their targets
-	@$(BIN)/python -m bench.view $(ARGS)
+	@$(BIN)/python -m tools.bench.view $(ARGS)
 
 bench-events: setup-servers ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
-	@$(BIN)/python -m bench.events $(ARGS)
+	@$(BIN)/python -m tools.bench.events $(ARGS)
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
-	@$(BIN)/python -m bench.billing $(N)
+	@$(BIN)/python -m tools.bench.billing $(N)
 
 bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)
-	$(BIN)/python -m bench.api $(if $(ROWS),--rows $(ROWS))
+	$(BIN)/python -m tools.bench.api $(if $(ROWS),--rows $(ROWS))
 
 bench-installation: setup-development ## Time the backup and restore of Flowplane's database (N=10000: clusters)
-	$(BIN)/python -m bench.installation $(N)
+	$(BIN)/python -m tools.bench.installation $(N)
 
 bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 14)
-	$(BIN)/python -m bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
+	$(BIN)/python -m tools.bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench ## Measure 8,000 idle tenants in two regions (root; an hour and a half)
-	$(BIN)/python -m bench.k8s --figure fleet --regions 2 --tenants 8000 --steps --minutes 10 --budget 300 $(ARGS)
+	$(BIN)/python -m tools.bench.k8s --figure fleet --regions 2 --tenants 8000 --steps --minutes 10 --budget 300 $(ARGS)
 
 format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff format .

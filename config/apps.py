@@ -7,7 +7,7 @@ from django.conf import settings
 from django.db.models.signals import post_migrate, pre_migrate
 
 from common import tracing
-from config import postgres_version, startup
+from config.checks import postgres_version, startup
 
 
 class ConfigurationConfig(AppConfig):

@@ -18,10 +18,10 @@ from hypercorn.middleware import AsyncioWSGIMiddleware
 from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCallable, HTTPScope, Scope
 
 from config import wsgi  # sets Django up, which the imports below need
-from config.observability import is_private_var
-from config.parsers import PayloadTooLarge
-from config.problems import CONTENT_TYPE, HttpProblem, to_json
-from config.view_paths import cluster_of, is_private
+from config.web.observability import is_private_var
+from config.web.parsers import PayloadTooLarge
+from config.web.problems import CONTENT_TYPE, HttpProblem, to_json
+from config.web.view_paths import cluster_of, is_private
 
 _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 # Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens

@@ -11,7 +11,7 @@ from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
 from config.env import Environment
 from config.sign_in import read_sign_in_settings
-from provisioning.enums import (
+from provisioning.domain.enums import (
     ConditionStatus,
     ConditionType,
     OperationKind,
@@ -21,8 +21,8 @@ from provisioning.enums import (
     StepKind,
     StepState,
 )
-from provisioning.spec import Lifecycle
-from provisioning.verdicts import Verdict
+from provisioning.domain.spec import Lifecycle
+from provisioning.domain.verdicts import Verdict
 from tenants.actor import PrincipalKind
 from tenants.roles import Role
 
@@ -52,7 +52,7 @@ SECURE_CONTENT_TYPE_NOSNIFF = True
 SECURE_REFERRER_POLICY = "same-origin"
 SECURE_HSTS_SECONDS = 31536000 if _is_https else 0
 X_FRAME_OPTIONS = "DENY"
-CSRF_FAILURE_VIEW = "config.problems.on_csrf_failure"
+CSRF_FAILURE_VIEW = "config.web.problems.on_csrf_failure"
 APPEND_SLASH = False
 
 # --- Database --------------------------------------------------------------------------------------------------------
@@ -84,7 +84,7 @@ INSTALLED_APPS = [
     "django.contrib.messages",
     "django.contrib.staticfiles",
     "django.contrib.postgres",
-    "config.admin.OperatorAdminConfig",
+    "config.web.admin.OperatorAdminConfig",
     "console",  # before allauth: its templates override allauth's
     "allauth",
     "allauth.account",
@@ -100,13 +100,13 @@ INSTALLED_APPS = [
     "provisioning",
 ]
 MIDDLEWARE = [
-    "config.observability.RequestMiddleware",
-    "config.proxies.TrustedProxyMiddleware",
+    "config.web.observability.RequestMiddleware",
+    "config.web.proxies.TrustedProxyMiddleware",
     "django.middleware.security.SecurityMiddleware",
-    "config.view_paths.ViewPathMiddleware",
+    "config.web.view_paths.ViewPathMiddleware",
     "console.assets.StaticFilesMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
-    "config.health.HostCheckMiddleware",
+    "config.monitoring.health.HostCheckMiddleware",
     "django.middleware.csrf.CsrfViewMiddleware",
     "django.contrib.auth.middleware.AuthenticationMiddleware",
     "django.contrib.messages.middleware.MessageMiddleware",
@@ -115,7 +115,7 @@ MIDDLEWARE = [
     "tenants.auth.activity.SessionActivityMiddleware",
     "tenants.auth.second_factor.SecondFactorMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
-    "config.problems.ProblemMiddleware",
+    "config.web.problems.ProblemMiddleware",
 ]
 ROOT_URLCONF = "config.urls"
 WSGI_APPLICATION = "config.wsgi.application"
@@ -220,9 +220,9 @@ REST_FRAMEWORK = {
     "DEFAULT_PERMISSION_CLASSES": ["tenants.auth.IsAuthenticatedActor"],
     "DEFAULT_THROTTLE_CLASSES": ["tenants.api.throttling.ReadThrottle", "tenants.api.throttling.WriteThrottle"],
     "DEFAULT_RENDERER_CLASSES": ["rest_framework.renderers.JSONRenderer"],
-    "DEFAULT_PARSER_CLASSES": ["config.parsers.BoundedJSONParser"],
+    "DEFAULT_PARSER_CLASSES": ["config.web.parsers.BoundedJSONParser"],
     "DEFAULT_SCHEMA_CLASS": "drf_spectacular.openapi.AutoSchema",
-    "EXCEPTION_HANDLER": "config.problems.handle",
+    "EXCEPTION_HANDLER": "config.web.problems.handle",
     "UNAUTHENTICATED_USER": None,
 }
 SPECTACULAR_SETTINGS = {
@@ -236,10 +236,10 @@ SPECTACULAR_SETTINGS = {
     "SCHEMA_PATH_PREFIX": "/api/v1",
     "SERVE_PERMISSIONS": ["rest_framework.permissions.AllowAny"],
     "SERVE_AUTHENTICATION": [],
-    "PREPROCESSING_HOOKS": ["config.openapi.only_our_api"],
+    "PREPROCESSING_HOOKS": ["config.web.openapi.only_our_api"],
     "POSTPROCESSING_HOOKS": [
         "drf_spectacular.hooks.postprocess_schema_enums",
-        "config.openapi.describe_problems",
+        "config.web.openapi.describe_problems",
     ],
     "ENUM_NAME_OVERRIDES": {
         "StageEnum": [stage.value for stage in Stage],
@@ -286,7 +286,7 @@ KUBECONFIG_DIR = Path(folder) if (folder := env.text("KUBECONFIG_DIR", "")) else
 REGION_VALUES_DIR = Path(folder) if (folder := env.text("REGION_VALUES_DIR", "")) else None
 CHART = Path(env.text("CHART", str(Path(__file__).resolve().parent.parent / "charts" / "engine-cluster")))
 HELM = env.text("HELM", "helm")
-# The former engine's image was the default, so it counts as unset, even from a registry mirror (config/startup.py).
+# The former engine's image was the default, so it counts as unset, even from a registry mirror (config/checks).
 _image = env.text("ENGINE_IMAGE", "")
 FORMER_ENGINE_IMAGE = _image if f"/{_image}".endswith("/camunda/zeebe") else ""
 ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image
@@ -334,7 +334,7 @@ TRACES_PERCENT = env.percent("TRACES_PERCENT", 100)
 LOGGING = {
     "version": 1,
     "disable_existing_loggers": False,
-    "formatters": {"line": {"()": "config.observability.LineFormatter", "as_json": LOG_FORMAT == "json"}},
+    "formatters": {"line": {"()": "config.web.observability.LineFormatter", "as_json": LOG_FORMAT == "json"}},
     "handlers": {"stderr": {"class": "logging.StreamHandler", "formatter": "line"}},
     "root": {"handlers": ["stderr"], "level": "INFO"},
     "loggers": {"django.server": {"handlers": ["stderr"], "propagate": False}, "stripe": {"level": "WARNING"}},

@@ -6,13 +6,13 @@ from django.contrib import admin
 from django.urls import include, path
 
 from billing.api.events import stripe_event
-from config import health, metrics
+from config.monitoring import health, metrics
 
 urlpatterns = [
     path("healthz", health.healthz, name="healthz"),
     path("readyz", health.readyz, name="readyz"),
     path("metrics", metrics.metrics, name="metrics"),
-    path("api/v1/", include("config.api_urls")),
+    path("api/v1/", include("config.web.api_urls")),
     path("", include("tenants.api.token_urls")),
     path("stripe/events", stripe_event, name="stripe_event"),
     path("operator/", admin.site.urls),
@@ -20,7 +20,7 @@ urlpatterns = [
     path("", include("console.urls")),
 ]
 
-handler400 = "config.problems.on_400"
-handler403 = "config.problems.on_403"
-handler404 = "config.problems.on_404"
-handler500 = "config.problems.on_500"
+handler400 = "config.web.problems.on_400"
+handler403 = "config.web.problems.on_403"
+handler404 = "config.web.problems.on_404"
+handler500 = "config.web.problems.on_500"

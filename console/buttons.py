@@ -11,7 +11,7 @@ from django.urls import reverse
 
 from common.errors import ControlPlaneError
 from provisioning import policy, selectors
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
 from provisioning.policy import BackupUse, Change, Control
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
 from tenants.actor import Actor

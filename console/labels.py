@@ -12,7 +12,7 @@ from typing import Any
 
 from console.times import format_time
 from provisioning.conditions import TEXTS
-from provisioning.enums import (
+from provisioning.domain.enums import (
     RELEASE_CHANGES,
     BackupReason,
     BackupState,
@@ -24,10 +24,10 @@ from provisioning.enums import (
     Phase,
     StepState,
 )
+from provisioning.domain.spec import version_order
+from provisioning.domain.verdicts import Verdict
 from provisioning.errors import InMaintenance
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
-from provisioning.spec import version_order
-from provisioning.verdicts import Verdict
 from tenants.roles import Permission, Role
 
 

@@ -6,9 +6,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from console.labels import Label
-from provisioning.enums import ConditionType, Phase, is_true
+from provisioning.domain.enums import ConditionType, Phase, is_true
+from provisioning.domain.spec import lists_nodes
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import lists_nodes
 
 _RUNNING = Label("Running", "runs")
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from importlib.resources import files
 
-from provisioning.envfile import FORMATS
+from provisioning.domain.envfile import FORMATS
 
 
 @dataclass(frozen=True)

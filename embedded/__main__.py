@@ -12,7 +12,6 @@ from embedded import binaries
 from embedded.engine import provide_engine
 from embedded.environment import (
     ROLES,
-    TEST_KUBECONFIG,
     chosen_ports,
     detached_environment,
     environment,
@@ -41,14 +40,14 @@ def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "engine":
         arguments = options.command[1:] if options.command[:1] == ["--"] else options.command
         return _exec([str(_install_engine() / "flowplane-engine"), *arguments], dict(os.environ))
-    refuse_unsupported_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
+    if options.action == "bench":
+        return _exec([sys.executable, "-m", "tools.testbench", *options.command], dict(os.environ))
+    refuse_unsupported_settings()
     if options.action == "run" and not options.start_servers:
         return _run(options.role, options.command)
     # Every product process starts through `run`, which should not pay for these imports.
-    from embedded import backups, demo, machine, testbench  # noqa: PLC0415
+    from embedded import backups, demo, machine  # noqa: PLC0415
 
-    if options.action == "bench":
-        return testbench.run_on_bench(strip_separator(options.command))
     home, ports = locate(), chosen_ports()
     if options.action == "run":
         return machine.run_with_servers(home, ports, options.role, strip_separator(options.command))
@@ -86,7 +85,7 @@ def _parser() -> argparse.ArgumentParser:
     run.add_argument("--role", choices=sorted(ROLES), default="app", help="the database role to use")
     run.add_argument("--start-servers", action="store_true", help="if the demo is stopped, run its servers meanwhile")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
-    bench = actions.add_parser("bench", help="run a command on a temporary, migrated database")
+    bench = actions.add_parser("bench", help="in a checkout, the same as `python -m tools.testbench`")
     bench.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
     detached = actions.add_parser("detached", help="run a command with placeholder settings and no servers")
     detached.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")

@@ -18,7 +18,7 @@ from embedded.processes import run
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
 from provisioning.backends.local.layout import create_region
-from provisioning.catalogue import DEFAULT_REGION
+from provisioning.domain.catalogue import DEFAULT_REGION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -8,9 +8,9 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
+from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import Action, RepairDrift
-from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 # The reason of `Available` while the engine serves but cannot archive its log.
 _ARCHIVE_FAILING = "ArchiveFailing"

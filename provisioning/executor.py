@@ -16,6 +16,7 @@ from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings
+from provisioning.domain.spec import DesiredCluster, Lifecycle
 from provisioning.planner import (
     Action,
     DeleteFormerData,
@@ -32,7 +33,6 @@ from provisioning.planner import (
     TakeBackup,
     Wait,
 )
-from provisioning.spec import DesiredCluster, Lifecycle
 
 
 def _create_local_backend(region_slug: str) -> ClusterBackend:

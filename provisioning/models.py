@@ -18,7 +18,7 @@ from django.db.models.expressions import Combinable
 from django.db.models.functions import Coalesce, Now
 
 from provisioning import sql
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     BackupReason,
     BackupState,
@@ -34,9 +34,9 @@ from provisioning.enums import (
     StepState,
     label_of,
 )
-from provisioning.placement import LABEL, RegionCapacity
-from provisioning.situation import is_observe_only
-from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
+from provisioning.domain.placement import LABEL, RegionCapacity
+from provisioning.domain.situation import is_observe_only
+from provisioning.domain.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
 from tenants.models import Audience, Membership, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
-from provisioning.enums import StepKind
-from provisioning.spec import (
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import (
     STOP_GRACE_SECONDS,
     DesiredCluster,
     Lifecycle,

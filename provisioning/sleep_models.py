@@ -7,7 +7,7 @@ from django.db import models
 
 from billing.enums import choices_of
 from billing.pricing.hours import WeeklyHours
-from provisioning.enums import SleepReason
+from provisioning.domain.enums import SleepReason
 from provisioning.models import Cluster
 from tenants.models import OwnedByOrganization
 

@@ -21,7 +21,7 @@ from django.db.models import Field, Model
 from django.db.models.expressions import DatabaseDefault
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
-from provisioning.spec import MANAGED_RELEASES
+from provisioning.domain.spec import MANAGED_RELEASES
 
 # A cluster is quarantined after this many consecutive worker crashes.
 MAX_WORKER_CRASHES = 3

@@ -9,7 +9,8 @@ from celery import shared_task
 from celery.signals import celeryd_after_setup
 from django.db import DatabaseError, InterfaceError
 
-from provisioning import periodic, reconciler, workqueue
+from provisioning import reconciler, workqueue
+from provisioning.reconciler import periodic
 from provisioning.sql import is_unavailable
 
 logger = logging.getLogger(__name__)

@@ -25,7 +25,6 @@ from whitenoise.middleware import WhiteNoiseMiddleware
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
-from embedded import testbench
 from embedded.home import Home, locate
 from provisioning.models import Channel, Release
 from tenants import tokens
@@ -37,6 +36,7 @@ from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_credential, make_organization, make_person, sign_in_with_factor
 from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
+from tools import testbench
 
 pytest_plugins = ["tests.parallel"]
 

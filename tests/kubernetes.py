@@ -1,7 +1,7 @@
 """A kubectl wrapper for the Kubernetes test cluster.
 
 The developer's current context is never used. The cluster must be configured for tests and have the marker ConfigMap
-that `python -m testbed up` creates. To use another cluster, create that ConfigMap in it.
+that `python -m tools.testbed up` creates. To use another cluster, create that ConfigMap in it.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from embedded.testbench import Testbench
+from tools.testbench import Testbench
 
 # A slow file that starts last would run alone at the end. `make test` prints the slowest files.
 FIRST = (

@@ -15,12 +15,12 @@ from django.conf import settings
 from embedded.engine import provide_engine
 from embedded.home import locate
 from embedded.http_client import wait_for
-from embedded.scratch import free_port
 from provisioning.backends.engine import tls
 from provisioning.models import Cluster
 from tenants import tokens
 from tests.factories import make_audience
 from tests.provisioning.backends.tokens import Issuer
+from tools.scratch import free_port
 
 HOST = "engine.flowplane.localhost"
 # An instance has a job, and waits for a message and a timer beside it.

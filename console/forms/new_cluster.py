@@ -14,8 +14,8 @@ from console.labels import (
     STAGE_LABELS,
 )
 from provisioning import policy
+from provisioning.domain.spec import ClusterRequest, version_order
 from provisioning.selectors import BackupDetail, PointInTime, downgrades_of
-from provisioning.spec import ClusterRequest, version_order
 from tenants.naming import MAX_NAME_LENGTH
 
 

@@ -13,9 +13,9 @@ from console.labels import operation_title
 from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
 from provisioning import selectors
-from provisioning.enums import BackupState
+from provisioning.domain.enums import BackupState
+from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
-from provisioning.verdicts import Verdict
 from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials

@@ -38,7 +38,7 @@ from console.labels import (
     waits_for_maintenance,
 )
 from console.times import format_time, format_time_input
-from provisioning.enums import STEP_TITLES, StepKind, StepState
+from provisioning.domain.enums import STEP_TITLES, StepKind, StepState
 from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail, OperationDetail

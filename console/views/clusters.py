@@ -29,10 +29,10 @@ from console.views.common import (
     status_of,
 )
 from console.views.connect import lead_to_first_credential
-from provisioning import policy, selectors, services, topology
+from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
-from provisioning.enums import OperationKind, StepKind, StepState
-from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime
+from provisioning.domain.enums import OperationKind, StepKind, StepState
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
 from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
 from tenants.paging import parse_page

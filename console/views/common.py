@@ -1,6 +1,6 @@
 """Helpers shared by all views: resolving the actor and showing service errors as messages.
 
-Errors that no form or button handles become error pages in `config.problems`.
+Errors that no form or button handles become error pages in `config.web.problems`.
 """
 
 from __future__ import annotations

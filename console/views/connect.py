@@ -15,8 +15,8 @@ from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console import samples
 from console.views.common import no_store, organization_page
 from console.views.credentials import CredentialScope, client_files, load_scope, show_secret_once
-from provisioning import access
 from provisioning.selectors import OperationDetail, operations_of
+from provisioning.services import access
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.paging import Page

@@ -23,9 +23,11 @@ from django.views.decorators.http import require_http_methods, require_POST
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
-from provisioning import access, envfile, policy, trust
+from provisioning import policy, trust
 from provisioning import selectors as clusters
+from provisioning.domain import envfile
 from provisioning.errors import NoEndpointYet
+from provisioning.services import access
 from tenants import idempotency, selectors
 from tenants import services as tenancy
 from tenants.actor import Actor

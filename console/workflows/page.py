@@ -20,8 +20,8 @@ from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
+from provisioning.domain.spec import has_limits
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import has_limits
 from provisioning.workflows.calls import Restarting
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor

@@ -19,9 +19,9 @@ from django.views.decorators.http import require_POST
 from common.errors import Conflict
 from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseForm, SizeForm
 from provisioning.admin.impacts import describe_availability, on_clusters
-from provisioning.enums import RegionState, label_of
+from provisioning.domain.enums import RegionState, label_of
+from provisioning.domain.placement import KUBERNETES_CAP, format_minute
 from provisioning.models import Channel, Cluster, Region, Release, Size
-from provisioning.placement import KUBERNETES_CAP, format_minute
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
 from provisioning.services.losses import NOT_COPIED

@@ -8,10 +8,17 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from provisioning import layouts
-from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, data_format_of, is_domain
+from provisioning.domain import layouts
+from provisioning.domain.catalogue import (
+    DNS_LABEL,
+    INVALID_DOMAIN_MESSAGE,
+    SIZE_RANGES,
+    VERSION,
+    data_format_of,
+    is_domain,
+)
+from provisioning.domain.spec import is_managed, version_order
 from provisioning.models import Channel, Cluster, Region, Release
-from provisioning.spec import is_managed, version_order
 from tenants.admin.base import ChangeForm
 
 

@@ -23,12 +23,12 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.concerns import CONCERNS
-from provisioning.enums import STEP_TITLES, BackupState, ConditionStatus, ConditionType, PauseReason, label_of
+from provisioning.domain.enums import STEP_TITLES, BackupState, ConditionStatus, ConditionType, PauseReason, label_of
+from provisioning.domain.placement import format_minute
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Unmanaged
 from provisioning.models import IS_MANAGED, Backup, Cluster, ClusterQuerySet, Operation
-from provisioning.placement import format_minute
 from provisioning.services import stale_database
-from provisioning.spec import DesiredCluster
 from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of, page_of, yes_or_no

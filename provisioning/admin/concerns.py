@@ -11,7 +11,7 @@ from django.db.models.functions import Now
 from django.utils.timesince import timesince
 
 from provisioning.admin import status
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     ConditionStatus,
     ConditionType,
@@ -22,8 +22,8 @@ from provisioning.enums import (
     StepState,
     label_of,
 )
+from provisioning.domain.spec import Lifecycle, version_order
 from provisioning.models import IS_MANAGED, Channel, Cluster, ClusterQuerySet, Operation, OperationStep, Release
-from provisioning.spec import Lifecycle, version_order
 
 
 @dataclass(frozen=True, slots=True)

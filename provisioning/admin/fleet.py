@@ -14,9 +14,9 @@ from provisioning import selectors
 from provisioning.admin import status
 from provisioning.admin.concerns import CONCERNS, unfinished
 from provisioning.admin.usage import ALLOTTED, format_gib
-from provisioning.enums import OrphanState
+from provisioning.domain.enums import OrphanState
+from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster, Installation, Operation, Orphan
-from provisioning.verdicts import Verdict
 from tenants.admin.display import link, list_of, page_of
 from tenants.models import Organization
 

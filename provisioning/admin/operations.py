@@ -21,9 +21,9 @@ from django.utils.timesince import timesince
 from provisioning import selectors, services
 from provisioning.admin import status
 from provisioning.admin.concerns import unfinished
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
+from provisioning.domain.placement import format_minute
 from provisioning.models import Operation, OperationStep
-from provisioning.placement import format_minute
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.roles import Permission

@@ -19,7 +19,7 @@ from django.utils.timesince import timesince
 from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
-from provisioning.enums import OrphanState, PauseReason
+from provisioning.domain.enums import OrphanState, PauseReason
 from provisioning.models import Cluster, Installation, Orphan
 from provisioning.services import orphans, stale_database
 from tenants.admin.base import OperatorAdmin, operator_of

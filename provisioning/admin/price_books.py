@@ -25,7 +25,7 @@ from billing.selectors.terms import read_book
 from billing.services import price_books
 from common.errors import ControlPlaneError
 from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
-from provisioning.placement import format_minute
+from provisioning.domain.placement import format_minute
 from tenants.admin.base import OperatorAdmin, TabularInline, operator_of
 from tenants.admin.display import page_of
 from tenants.admin.impact import Impact

@@ -9,11 +9,19 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 
 from provisioning import conditions, selectors
-from provisioning.enums import Condition, ConditionStatus, ConditionType, OperationState, Phase, RegionState, label_of
+from provisioning.domain.enums import (
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    OperationState,
+    Phase,
+    RegionState,
+    label_of,
+)
+from provisioning.domain.placement import format_minute
+from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster, Region
-from provisioning.placement import format_minute
 from provisioning.selectors import OperationDetail
-from provisioning.verdicts import Verdict
 from tenants.admin.display import badge
 
 _PHASE_TONES = {Phase.HEALTHY: "good", Phase.UNHEALTHY: "bad"}

@@ -5,8 +5,8 @@ from __future__ import annotations
 from django.db.models import BigIntegerField, Count, F, Q, Sum
 from django.db.models.functions import Cast
 
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED
-from provisioning.spec import Lifecycle
 
 
 def _total(field: str, condition: Q | None = None) -> Sum:

@@ -11,9 +11,11 @@ from drf_spectacular.types import OpenApiTypes
 from drf_spectacular.utils import extend_schema, extend_schema_view
 from rest_framework.request import Request
 
-from provisioning import access, envfile, trust
+from provisioning import trust
 from provisioning.api.base import ActorView
 from provisioning.api.queries import EnvFileQuery
+from provisioning.domain import envfile
+from provisioning.services import access
 from tenants.api.strict import AnyMediaType, StrictView, accepts
 
 

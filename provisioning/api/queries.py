@@ -5,9 +5,9 @@ from __future__ import annotations
 from rest_framework import serializers
 
 from provisioning.api.times import InstantField
-from provisioning.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
-from provisioning.envfile import FORMATS
-from provisioning.spec import Lifecycle
+from provisioning.domain.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
+from provisioning.domain.envfile import FORMATS
+from provisioning.domain.spec import Lifecycle
 from tenants.api.queries import ChoiceParameter, Flag, NameQuery, PageQuery, Query
 
 

@@ -8,7 +8,8 @@ from datetime import datetime
 from typing import Any
 
 from billing.api.prices import PriceRuleSchema
-from provisioning.enums import STEP_TITLES, Stage
+from provisioning.domain.enums import STEP_TITLES, Stage
+from provisioning.domain.spec import Gateway, serves_rest
 from provisioning.policy import format_instant
 from provisioning.selectors import (
     BackupDetail,
@@ -22,7 +23,6 @@ from provisioning.selectors import (
 )
 from provisioning.selectors.costs import CostChange, SizeOffers
 from provisioning.services import Preview
-from provisioning.spec import Gateway, serves_rest
 
 
 def cluster(view: ClusterDetail) -> dict[str, Any]:

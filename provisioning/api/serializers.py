@@ -9,7 +9,7 @@ from rest_framework import serializers
 
 from billing.api.prices import PriceRuleSchema
 from provisioning.api.times import InstantField
-from provisioning.enums import (
+from provisioning.domain.enums import (
     BackupReason,
     BackupState,
     ConditionStatus,
@@ -21,11 +21,11 @@ from provisioning.enums import (
     StepKind,
     StepState,
 )
-from provisioning.placement import LABEL, MAX_LABELS
+from provisioning.domain.placement import LABEL, MAX_LABELS
+from provisioning.domain.spec import Gateway, Lifecycle
+from provisioning.domain.verdicts import Verdict
 from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validation import SCHEDULE_BOUNDS
-from provisioning.spec import Gateway, Lifecycle
-from provisioning.verdicts import Verdict
 from tenants.actor import PrincipalKind
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of

@@ -12,7 +12,7 @@ from rest_framework import status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from provisioning import access, envfile, selectors, services
+from provisioning import selectors, services
 from provisioning.api import represent
 from provisioning.api import serializers as schemas
 from provisioning.api.base import (
@@ -28,9 +28,11 @@ from provisioning.api.base import (
     operation_url,
 )
 from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
+from provisioning.domain import envfile
+from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import NoEndpointYet
 from provisioning.selectors.costs import size_offers
-from provisioning.spec import ClusterRequest
+from provisioning.services import access
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery

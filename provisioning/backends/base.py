@@ -11,7 +11,7 @@ from uuid import UUID
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.former import FormerEngines
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
 
 @dataclass(frozen=True, slots=True)

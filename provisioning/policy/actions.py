@@ -6,7 +6,10 @@ from dataclasses import dataclass
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
-from provisioning.enums import RELEASE_CHANGES, OperationKind, PauseReason, StepKind
+from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, PauseReason, StepKind
+from provisioning.domain.placement import format_minute
+from provisioning.domain.situation import Attempts, PendingResize, Situation
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import (
     BackupFailed,
     DataDamaged,
@@ -20,7 +23,6 @@ from provisioning.errors import (
     RestoreFailed,
     UpgradeFailed,
 )
-from provisioning.placement import format_minute
 from provisioning.planner import (
     Action,
     PrepareRelease,
@@ -32,8 +34,6 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.operations import ROLLOUT_KINDS
-from provisioning.situation import Attempts, PendingResize, Situation
-from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
 PAUSED_SECONDS = 60.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from enum import StrEnum, auto
 
+from provisioning.domain.situation import Deletion, Situation
+from provisioning.domain.spec import FIRST_ARCHIVING_RELEASE, Lifecycle, can_archive
 from provisioning.errors import NoArchive, TimeNotRestorable, UnsupportedChange
-from provisioning.situation import Deletion, Situation
-from provisioning.spec import FIRST_ARCHIVING_RELEASE, Lifecycle, can_archive
 
 MAX_ARCHIVE_DAYS = 35
 # For new clusters of the stage production.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
-from provisioning.enums import BackupState
+from provisioning.domain.enums import BackupState
+from provisioning.domain.situation import BackupSituation
+from provisioning.domain.spec import is_managed
 from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress
 from provisioning.policy.actions import PAUSED_SECONDS
-from provisioning.situation import BackupSituation
-from provisioning.spec import is_managed
 from tenants.roles import Permission
 
 

@@ -6,7 +6,9 @@ from collections.abc import Callable
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
-from provisioning.enums import FormerState, OperationKind, label_of
+from provisioning.domain.enums import FormerState, OperationKind, label_of
+from provisioning.domain.situation import Deletion, Situation
+from provisioning.domain.spec import Lifecycle, version_order
 from provisioning.errors import (
     AlreadyDeleting,
     DeletionProtected,
@@ -19,8 +21,6 @@ from provisioning.errors import (
     Unmanaged,
 )
 from provisioning.policy.archives import archiving_refusal
-from provisioning.situation import Deletion, Situation
-from provisioning.spec import Lifecycle, version_order
 from tenants.roles import Permission
 
 

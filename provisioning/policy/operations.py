@@ -5,10 +5,10 @@ from __future__ import annotations
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
-from provisioning.enums import OperationKind, OperationState, StepKind
+from provisioning.domain.enums import OperationKind, OperationState, StepKind
+from provisioning.domain.situation import Deletion, OperationSituation, Situation
 from provisioning.errors import InMaintenance, NotCancellable, NotForceable, NotRetryable, Unmanaged
 from provisioning.policy.changes import Change, change_refusal
-from provisioning.situation import Deletion, OperationSituation, Situation
 from tenants.roles import Permission
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from provisioning.enums import Stage
+from provisioning.domain.enums import Stage
 
 
 def destructive_settings(changes: Mapping[str, Sequence[Any]], *, lost_backups: int) -> dict[str, str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from provisioning.enums import SleepReason, Stage
+from provisioning.domain.enums import SleepReason, Stage
 
 # A budget leaves a cluster running for at least this long after somebody has started it.
 BUDGET_GRACE = timedelta(hours=1)

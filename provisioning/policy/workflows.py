@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
-from provisioning.situation import Deletion, Situation
-from provisioning.spec import (
+from provisioning.domain.situation import Deletion, Situation
+from provisioning.domain.spec import (
     FIRST_EVENTS_RELEASE,
     FIRST_EXPORTING_RELEASE,
     FIRST_LIMITS_RELEASE,
@@ -15,6 +14,7 @@ from provisioning.spec import (
     has_view,
     takes_events,
 )
+from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 
 
 def view_refusal(

@@ -14,7 +14,8 @@ from provisioning import executor, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.conditions import code_of
-from provisioning.enums import Condition
+from provisioning.domain.enums import Condition
+from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import (
     DeletionLimitReached,
     Fenced,
@@ -33,7 +34,6 @@ from provisioning.planner import (
 )
 from provisioning.reconciler import delays, metering, observing, results
 from provisioning.services import ReconcileResult
-from provisioning.spec import Lifecycle, ObservedCluster
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
 logger = logging.getLogger(__package__)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from provisioning import selectors as read
 from provisioning import workqueue
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import ObservedCluster
 from provisioning.executor import ActionResult
 from provisioning.models import Region
 from provisioning.planner import (
@@ -16,7 +17,6 @@ from provisioning.planner import (
     TakeBackup,
     Wait,
 )
-from provisioning.spec import ObservedCluster
 
 # Delays after starting an action, and while waiting for one. A watch enqueues the cluster sooner if it sees a change.
 AFTER_ACTION_SECONDS = 0.3

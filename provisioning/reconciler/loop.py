@@ -16,7 +16,7 @@ from provisioning.models import Cluster
 from provisioning.outage import DatabaseOutage
 from provisioning.reconciler import delays
 from provisioning.reconciler.cycle import reconcile_claimed
-from provisioning.shared_lock import SharedLock
+from provisioning.reconciler.shared_lock import SharedLock
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
 logger = logging.getLogger(__package__)

@@ -17,9 +17,9 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
+from provisioning.domain.spec import ObservedCluster
 from provisioning.models import Cluster
 from provisioning.planner import Action, RemoveCluster, StopEngine
-from provisioning.spec import ObservedCluster
 
 logger = logging.getLogger(__package__)
 

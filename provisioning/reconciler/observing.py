@@ -10,8 +10,8 @@ from provisioning import executor, planner, policy
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.former import FormerEngine
-from provisioning.circuit_breaker import RegionBreaker
-from provisioning.enums import FormerState, OperationKind
+from provisioning.domain.enums import FormerState, OperationKind
+from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import (
     Unmanaged,
 )
@@ -21,7 +21,7 @@ from provisioning.planner import (
     DeleteFormerData,
     StopFormerEngine,
 )
-from provisioning.spec import Lifecycle, ObservedCluster
+from provisioning.reconciler.circuit_breaker import RegionBreaker
 
 _breaker = RegionBreaker()
 

@@ -7,7 +7,9 @@ import random
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import OperationKind, StepKind
+from provisioning.domain.enums import OperationKind, StepKind
+from provisioning.domain.placement import format_minute
+from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import (
     ClusterQuarantined,
     DataDamaged,
@@ -16,14 +18,12 @@ from provisioning.errors import (
     RegionUnreachable,
     ResizeFailed,
 )
-from provisioning.placement import format_minute
 from provisioning.planner import (
     Action,
     RemoveCluster,
 )
 from provisioning.reconciler import delays
 from provisioning.services import ReconcileResult
-from provisioning.spec import ObservedCluster
 from provisioning.sql import MAX_WORKER_CRASHES
 
 

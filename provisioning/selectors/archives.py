@@ -19,13 +19,13 @@ from common.errors import NotFound, Permanent, Temporary
 from provisioning import executor, policy
 from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.manifests import MILLISECOND
+from provisioning.domain.situation import Situation
+from provisioning.domain.spec import confirms_archive
 from provisioning.errors import BackupNotUsable
 from provisioning.models import Cluster
 from provisioning.policy import TimeProblem
 from provisioning.selectors.nodes import ask_any_node
 from provisioning.selectors.situations import open_operation_field, situation_of
-from provisioning.situation import Situation
-from provisioning.spec import confirms_archive
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT
 from tenants.roles import Permission

@@ -10,18 +10,18 @@ from django.db.models import Exists, OuterRef, Q, QuerySet, Subquery
 
 from common.errors import NotFound
 from provisioning import policy
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     BackupReason,
     BackupState,
     OperationKind,
     OperationState,
 )
-from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
-from provisioning.situation import BackupSituation
-from provisioning.spec import (
+from provisioning.domain.situation import BackupSituation
+from provisioning.domain.spec import (
     is_managed,
 )
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from tenants.actor import Actor
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission

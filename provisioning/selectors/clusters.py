@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import conditions, sql
 from provisioning.conditions import archive_warning
-from provisioning.enums import (
+from provisioning.domain.enums import (
     Condition,
     ConditionType,
     FormerState,
@@ -25,16 +25,16 @@ from provisioning.enums import (
     is_true,
     summarize,
 )
-from provisioning.errors import Unmanaged
-from provisioning.models import Backup, Cluster, Region, Size
-from provisioning.selectors.desired_state import host_name_of
-from provisioning.selectors.situations import open_operation_field, situation_of
-from provisioning.situation import Situation
-from provisioning.spec import (
+from provisioning.domain.situation import Situation
+from provisioning.domain.spec import (
     Lifecycle,
     is_managed,
     version_order,
 )
+from provisioning.errors import Unmanaged
+from provisioning.models import Backup, Cluster, Region, Size
+from provisioning.selectors.desired_state import host_name_of
+from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
 from tenants.roles import Permission

@@ -13,9 +13,9 @@ from billing.enums import Meter
 from billing.pricing.descriptions import PriceRule
 from billing.pricing.estimates import CurrentPrices, Footprint
 from billing.selectors.prices import load_current_prices, may_see_prices
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size
 from provisioning.selectors.quota import cluster_quota
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 
 

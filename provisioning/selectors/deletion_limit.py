@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from django.db.models import Exists, OuterRef, Q
 from django.db.models.functions import Now
 
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OperationKind,
 )
-from provisioning.models import Cluster, Operation
-from provisioning.spec import (
+from provisioning.domain.spec import (
     Lifecycle,
 )
+from provisioning.models import Cluster, Operation
 from tenants.actor import PrincipalKind
 
 # The limit on concurrent unrequested deletions in a small region; see `unrequested_deletions`.

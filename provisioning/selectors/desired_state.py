@@ -6,12 +6,11 @@ from dataclasses import replace
 from datetime import datetime
 
 from provisioning import conditions
-from provisioning.enums import (
+from provisioning.domain.enums import (
     ConditionType,
     is_true,
 )
-from provisioning.models import Backup, Cluster, Release
-from provisioning.spec import (
+from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredData,
@@ -24,6 +23,7 @@ from provisioning.spec import (
     ReleaseState,
     can_archive,
 )
+from provisioning.models import Backup, Cluster, Release
 
 
 def lifecycle_at(row: Cluster, now: datetime) -> Lifecycle:

@@ -10,8 +10,8 @@ from django.conf import settings
 from provisioning import trust
 from provisioning.backends.engine.client import RequestTimeouts
 from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
-from provisioning.spec import Lifecycle
 from tenants import tokens
 from tenants.actor import Actor
 

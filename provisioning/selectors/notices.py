@@ -8,11 +8,11 @@ from typing import Any
 from django.db.models import Case, F, OuterRef, Q, Subquery, When
 from django.db.models.functions import Now
 
-from provisioning.enums import OPEN_STATES, BackupState, OperationKind, OperationState
+from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind, OperationState
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Announcement, Backup, Cluster, Operation
 from provisioning.selectors.backups import annotated_backups
 from provisioning.selectors.operations import OperationDetail, operations_matching
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 from tenants.roles import Permission
 

@@ -14,8 +14,9 @@ from django.db.models import Exists, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
-from provisioning import policy, sql, verdicts
-from provisioning.enums import (
+from provisioning import policy, sql
+from provisioning.domain import verdicts
+from provisioning.domain.enums import (
     OPEN_STATES,
     PASSED_STEPS,
     STEP_TITLES,
@@ -24,12 +25,12 @@ from provisioning.enums import (
     StepKind,
     StepState,
 )
-from provisioning.models import Backup, Cluster, Operation, OperationStep, Region
-from provisioning.selectors.situations import open_operation_field, operation_situation_of, situation_of
-from provisioning.situation import OperationSituation, Situation
-from provisioning.spec import (
+from provisioning.domain.situation import OperationSituation, Situation
+from provisioning.domain.spec import (
     Lifecycle,
 )
+from provisioning.models import Backup, Cluster, Operation, OperationStep, Region
+from provisioning.selectors.situations import open_operation_field, operation_situation_of, situation_of
 from tenants.actor import Actor
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission

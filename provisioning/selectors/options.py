@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from django.db.models import Prefetch, Q
 
-from provisioning import layouts, placement
-from provisioning.models import Channel, Cluster, Region, Release, Size
-from provisioning.spec import (
+from provisioning.domain import layouts, placement
+from provisioning.domain.spec import (
     MANAGED_RELEASES,
 )
+from provisioning.models import Channel, Cluster, Region, Release, Size
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from django.db.models import F, OuterRef, Subquery
 from django.db.models.functions import Now
 
 from provisioning import conditions, policy
-from provisioning.enums import (
+from provisioning.domain.enums import (
     RELEASE_CHANGES,
     BackupState,
     Condition,
@@ -20,14 +20,14 @@ from provisioning.enums import (
     ConditionType,
     StepKind,
 )
-from provisioning.models import Backup, Cluster, OperationStep
-from provisioning.selectors.desired_state import desired_of, lifecycle_at
-from provisioning.selectors.situations import open_operation_field, situation_of
-from provisioning.situation import Attempts, Deletion, PendingResize, Situation
-from provisioning.spec import (
+from provisioning.domain.situation import Attempts, Deletion, PendingResize, Situation
+from provisioning.domain.spec import (
     DesiredCluster,
     ObservedCluster,
 )
+from provisioning.models import Backup, Cluster, OperationStep
+from provisioning.selectors.desired_state import desired_of, lifecycle_at
+from provisioning.selectors.situations import open_operation_field, situation_of
 
 
 @dataclass(frozen=True, slots=True)

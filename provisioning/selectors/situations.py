@@ -10,7 +10,7 @@ from django.conf import settings
 from django.db.models import Count, OuterRef, Q, Subquery
 
 from provisioning import conditions, policy
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     BackupState,
     FormerState,
@@ -20,8 +20,7 @@ from provisioning.enums import (
     StepKind,
     StepState,
 )
-from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
-from provisioning.situation import (
+from provisioning.domain.situation import (
     BackupSituation,
     Deletion,
     FormerEngineStatus,
@@ -30,7 +29,8 @@ from provisioning.situation import (
     Rollout,
     Situation,
 )
-from provisioning.spec import Lifecycle, is_managed
+from provisioning.domain.spec import Lifecycle, is_managed
+from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
 from tenants.db_time import database_now
 
 

@@ -13,11 +13,11 @@ from billing.pricing.simulation import Simulation
 from billing.selectors.forecast import estimate_saving
 from billing.selectors.simulations import simulate_last_month
 from common.errors import NotFound
-from provisioning.enums import OperationKind, SleepReason, Stage
+from provisioning.domain.enums import OperationKind, SleepReason, Stage
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.sleep_models import SleepCalendar, SleepState
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 

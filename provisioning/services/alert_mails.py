@@ -15,8 +15,8 @@ from django.db.models.functions import Now
 
 from common.errors import NotPermitted
 from provisioning import selectors
+from provisioning.domain.spec import Lifecycle, has_view
 from provisioning.models import AlertSubscription, Cluster, Release
-from provisioning.spec import Lifecycle, has_view
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind

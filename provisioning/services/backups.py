@@ -13,12 +13,12 @@ from django.db.models.functions import Cast, Now
 from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import BackupReason, BackupState, OrphanKind
+from provisioning.domain.enums import BackupReason, BackupState, OrphanKind
+from provisioning.domain.spec import is_managed
 from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage
 from provisioning.services.validation import next_backup_number
-from provisioning.spec import is_managed
 from tenants import audit
 from tenants.actor import Actor
 

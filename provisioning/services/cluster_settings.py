@@ -9,10 +9,11 @@ from typing import Any
 from common.errors import NotPermitted
 from provisioning import planner, policy
 from provisioning import selectors as read
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OperationKind,
     StepKind,
 )
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
 from provisioning.services.losses import count_lost_backups
 from provisioning.services.validation import (
@@ -25,7 +26,6 @@ from provisioning.services.validation import (
     require_bounds,
     require_free_name,
 )
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 from tenants.naming import clean_name
 from tenants.roles import Permission

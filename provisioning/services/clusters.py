@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import policy, workqueue
 from provisioning import selectors as read
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     RELEASE_CHANGES,
     BackupReason,
@@ -26,6 +26,8 @@ from provisioning.enums import (
     StepState,
     label_of,
 )
+from provisioning.domain.situation import Situation
+from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import (
     StaleGeneration,
 )
@@ -58,9 +60,7 @@ from provisioning.services.validation import (
     validate_suspend,
     validate_undo_deletion,
 )
-from provisioning.situation import Situation
 from provisioning.sleep_models import SleepCalendar
-from provisioning.spec import ClusterRequest
 from provisioning.sql import insert
 from tenants import audit
 from tenants import services as tenancy

@@ -14,9 +14,9 @@ from django.db.models import QuerySet
 
 from provisioning import selectors as read
 from provisioning.backends.engine.expiry import RETENTION_MARGIN
-from provisioning.enums import BackupState, OperationKind, OperationState, StepKind
+from provisioning.domain.enums import BackupState, OperationKind, OperationState, StepKind
+from provisioning.domain.placement import format_minute
 from provisioning.models import Backup, Cluster, Operation, OperationStep
-from provisioning.placement import format_minute
 from tenants.db_time import database_now
 
 ARCHIVE = "Log archive"

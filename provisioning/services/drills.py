@@ -12,13 +12,13 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import OperationKind, Stage, StepKind
+from provisioning.domain.enums import OperationKind, Stage, StepKind
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
 from provisioning.services.region_choice import require_capacity, require_labels_of
 from provisioning.services.validation import simulate_creation
-from provisioning.spec import Lifecycle
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor

@@ -11,11 +11,11 @@ from django.db import transaction
 from provisioning import selectors as read
 from provisioning.backends.former import FormerEngine
 from provisioning.conditions import from_json, to_json, with_transitions
-from provisioning.enums import ConditionStatus, ConditionType, FormerState, PauseReason
+from provisioning.domain.enums import ConditionStatus, ConditionType, FormerState, PauseReason
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import Cluster
 from provisioning.services.operations import supersede_operations
-from provisioning.spec import Lifecycle
 
 RESTARTED_FIELDS = {
     "former_engine_state": FormerState.UNTOUCHED.value,

@@ -7,12 +7,12 @@ from typing import Any
 
 from billing import entitlements
 from provisioning import selectors as read
-from provisioning.enums import FormerState, OperationKind, StepKind
+from provisioning.domain.enums import FormerState, OperationKind, StepKind
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InvalidSpec
 from provisioning.models import Cluster, Size
 from provisioning.services import limits, validation
 from provisioning.services.validation import ChangeValidator, ValidatedChange
-from provisioning.spec import Lifecycle
 from tenants.services.organizations import lock_organization
 
 # An upgrade or restore of the former engine is neither completed nor rolled back.

@@ -9,11 +9,11 @@ from datetime import timedelta
 from django.db.models.functions import Now
 
 from provisioning import policy
-from provisioning.enums import BackupState, OperationKind, StepKind
+from provisioning.domain.enums import BackupState, OperationKind, StepKind
+from provisioning.domain.spec import has_view
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.validation import Changes
-from provisioning.spec import has_view
 
 _RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
 RESTORE_WARNINGS = (

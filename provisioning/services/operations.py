@@ -10,7 +10,7 @@ from django.db.models.functions import Now
 
 from provisioning import workqueue
 from provisioning.conditions import from_json, to_json
-from provisioning.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
+from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups
 from provisioning.sql import insert

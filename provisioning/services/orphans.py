@@ -14,10 +14,10 @@ from django.db.models.functions import Now
 from common.errors import Conflict, NotFound
 from provisioning import policy
 from provisioning.backends.base import FoundCluster
-from provisioning.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.spec import Lifecycle, is_managed
 from provisioning.errors import Unmanaged
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Orphan, Region, Release, Size
-from provisioning.spec import Lifecycle, is_managed
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor

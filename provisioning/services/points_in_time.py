@@ -15,12 +15,12 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning import executor, policy
 from provisioning import selectors as read
-from provisioning.enums import BackupReason, BackupState
+from provisioning.domain.enums import BackupReason, BackupState
+from provisioning.domain.spec import BackupRef, ClusterRequest
 from provisioning.errors import BackupNotUsable, OperationInProgress
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation, Release
 from provisioning.services import clusters
 from provisioning.services.previews import is_previewing
-from provisioning.spec import BackupRef, ClusterRequest
 from tenants.actor import Actor
 
 logger = logging.getLogger(__name__)

@@ -12,10 +12,11 @@ from django.db import transaction
 
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OperationKind,
     StepKind,
 )
+from provisioning.domain.spec import is_managed
 from provisioning.models import Backup, Operation
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
@@ -28,7 +29,6 @@ from provisioning.services.undo import (
     is_partly_reversible,
     is_reversible,
 )
-from provisioning.spec import is_managed
 from tenants.actor import Actor
 
 # Steps during which clients cannot reach the engine.

@@ -16,7 +16,7 @@ from provisioning import planner
 from provisioning import selectors as read
 from provisioning.backends.former import FormerEngine
 from provisioning.conditions import derive, from_json, to_json, with_transitions
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     PASSED_STEPS,
     ConditionType,
@@ -27,11 +27,11 @@ from provisioning.enums import (
     StepState,
     is_true,
 )
+from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills, former_engines
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
-from provisioning.spec import Lifecycle, ObservedCluster, TaskState
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM

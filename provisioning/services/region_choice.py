@@ -7,11 +7,12 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from provisioning import placement, sql
 from provisioning import selectors as read
+from provisioning import sql
+from provisioning.domain import placement
+from provisioning.domain.spec import ClusterRequest, version_order
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
-from provisioning.spec import ClusterRequest, version_order
 
 _CATALOGUE_MODELS = (("region", Region), ("size", Size), ("channel", Channel), ("release", Release))
 

@@ -12,14 +12,14 @@ from django.db.models import DurationField, ExpressionWrapper, F, OuterRef, Q, S
 from django.db.models.functions import Greatest, Now, Random
 
 from common.errors import Conflict
-from provisioning import placement
 from provisioning import selectors as read
-from provisioning.enums import BackupState, Phase, label_of
+from provisioning.domain import placement
+from provisioning.domain.enums import BackupState, Phase, label_of
+from provisioning.domain.spec import Lifecycle, is_managed
 from provisioning.models import IS_MANAGED, Backup, Cluster, Region
 from provisioning.services import drills
 from provisioning.services.losses import NOT_COPIED
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
-from provisioning.spec import Lifecycle, is_managed
 from tenants import audit
 from tenants.actor import Actor
 

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.catalogue import data_format_of
-from provisioning.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.catalogue import data_format_of
+from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.spec import Lifecycle, version_order
 from provisioning.errors import UnsupportedChange
 from provisioning.models import Cluster, Release
 from provisioning.services import rollouts
@@ -19,7 +20,6 @@ from provisioning.services.validation import (
     get_release,
     guess_release_state,
 )
-from provisioning.spec import Lifecycle, version_order
 
 
 def validate_release_change(kind: OperationKind, version: str, *, without_backup: bool) -> ChangeValidator:

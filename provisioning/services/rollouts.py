@@ -8,7 +8,7 @@ from typing import Any
 
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
 

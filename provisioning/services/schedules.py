@@ -13,12 +13,12 @@ from django.db.models import Exists, F, OuterRef, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
-from provisioning.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.services import drills
 from provisioning.services.clusters import back_up_cluster
-from provisioning.spec import Lifecycle
 from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission

@@ -11,7 +11,7 @@ from django.db import transaction
 from billing.pricing.hours import WeeklyHours
 from billing.services.budgets import record_answer
 from common.errors import Conflict
-from provisioning.enums import SleepReason
+from provisioning.domain.enums import SleepReason
 from provisioning.errors import ConfirmationNeeded
 from provisioning.models import Cluster
 from provisioning.policy import Change

@@ -12,10 +12,10 @@ from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
 from billing.services.numbers import hold_numbers
-from provisioning.enums import OperationKind, PauseReason, StepKind
+from provisioning.domain.enums import OperationKind, PauseReason, StepKind
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Installation, Orphan, Region
 from provisioning.services.operations import open_operation, supersede_operations
-from provisioning.spec import Lifecycle
 from tenants import audit
 from tenants import selectors as tenancy_read
 from tenants.actor import SYSTEM, Actor

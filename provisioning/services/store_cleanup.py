@@ -19,10 +19,18 @@ from provisioning.backends.engine.cleanup import CleanupPlan
 from provisioning.backends.engine.expiry import RETENTION_MARGIN, ExpiryRules
 from provisioning.backends.engine.manifests import EPOCH
 from provisioning.conditions import from_json
-from provisioning.enums import OPEN_STATES, BackupState, ConditionType, OperationKind, OrphanKind, OrphanState, is_true
+from provisioning.domain.enums import (
+    OPEN_STATES,
+    BackupState,
+    ConditionType,
+    OperationKind,
+    OrphanKind,
+    OrphanState,
+    is_true,
+)
+from provisioning.domain.spec import can_archive
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
 from provisioning.services import deletion_reports, orphans, stale_database, store_usage
-from provisioning.spec import can_archive
 from tenants.db_time import database_now
 
 CLAIM_TTL = timedelta(minutes=10)

@@ -9,12 +9,12 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, Size
 from provisioning.services.limits import require_capacity_to_resize
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange
-from provisioning.spec import Lifecycle
 from tenants import services as tenancy
 
 # Changes that can be rolled back, because their previous state is recorded and still exists.

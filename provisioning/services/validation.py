@@ -14,15 +14,17 @@ from django.db.models import Count, Max, Model, Q
 from billing import entitlements
 from billing.selectors.arrears import refuse_if_in_arrears
 from common.errors import NotFound
-from provisioning import layouts, planner, policy
+from provisioning import planner, policy
 from provisioning import selectors as read
-from provisioning.enums import (
+from provisioning.domain import layouts
+from provisioning.domain.enums import (
     BackupReason,
     FormerState,
     OperationKind,
     Stage,
     StepKind,
 )
+from provisioning.domain.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import (
     BackupNotUsable,
     InvalidSpec,
@@ -30,7 +32,6 @@ from provisioning.errors import (
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
 from provisioning.services import limits, region_choice, rollouts
-from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor

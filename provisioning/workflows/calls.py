@@ -18,7 +18,7 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from tenants import audit, tokens

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from common.errors import InvalidRequest
+from provisioning.domain.spec import FIRST_LIMITS_RELEASE, has_limits
 from provisioning.errors import NoView
-from provisioning.spec import FIRST_LIMITS_RELEASE, has_limits
 from provisioning.workflows.conditions import InvalidCondition, VariableCondition, parse_condition
 
 _LATER_FILTERS = ("message", "key", "incident")

@@ -13,8 +13,9 @@ from django.apps import apps
 from django.db import connection, transaction
 
 from billing.models import Plan, Subscription
-from provisioning import access, services
+from provisioning import services
 from provisioning.models import Cluster
+from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import Organization
 from tests.billing.budget_rows import make_calendar, make_question

@@ -14,7 +14,7 @@ from django.core.files.uploadedfile import SimpleUploadedFile
 
 from billing.models import Budget, Coupon
 from provisioning import services
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from tenants.models import AuditEvent

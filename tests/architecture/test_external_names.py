@@ -7,7 +7,7 @@ from pathlib import Path
 from drf_spectacular.generators import SchemaGenerator
 
 from common.errors import ControlPlaneError
-from provisioning import enums, spec
+from provisioning.domain import enums, spec
 
 ROOT = Path(__file__).parents[2]
 PINNED = Path(__file__).with_name("external_names.txt")

@@ -8,7 +8,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PRODUCT = ("billing", "common", "config", "console", "provisioning", "tenants")
-FOLDERS = (*PRODUCT, "bench", "charts", "docs", "embedded", "engine", "examples", "flowplane", "testbed", "tests")
+FOLDERS = (*PRODUCT, "charts", "docs", "embedded", "engine", "examples", "flowplane", "tests", "tools")
 SUFFIXES = {".py", ".html", ".txt", ".md", ".yaml", ".tpl", ".json", ".js", ".css", ".sql", ".service", ".go"}
 # Migrations, generated files, caches, and the files that list avoided words.
 EXEMPT = r"/migrations/|/golden|/build/|/\.|external_names|test_vocabulary"

@@ -1,4 +1,4 @@
-"""Tests for the measurements of `bench.k8s`: the API server's audit log and process usage."""
+"""Tests for the measurements of `tools.bench.k8s`: the API server's audit log and process usage."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.k8s_metrics import BARE, FLOWPLANE, NAMESPACE, AuditLog, cpu_seconds, peak_mb
+from tools.bench.k8s_metrics import BARE, FLOWPLANE, NAMESPACE, AuditLog, cpu_seconds, peak_mb
 
 
 def line(

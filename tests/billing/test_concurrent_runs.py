@@ -5,9 +5,9 @@ import os
 import pytest
 from django.conf import settings
 
-from bench.billing_run import compare_runs
 from billing.services.invoices import BATCH
 from embedded.home import Home, locate
+from tools.bench.billing_run import compare_runs
 
 pytestmark = pytest.mark.faults
 

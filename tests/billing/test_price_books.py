@@ -13,7 +13,7 @@ from billing.pricing.estimates import Footprint
 from billing.selectors.prices import current_prices
 from billing.services.price_books import draft_next_version, preview_publication, publish_book
 from common.errors import Conflict, InvalidRequest
-from provisioning.catalogue import SIZES
+from provisioning.domain.catalogue import SIZES
 from tenants.actor import SYSTEM
 from tenants.admin.display import page_of
 from tenants.db_time import database_now

@@ -17,8 +17,8 @@ import yaml
 
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.catalogue import CHANNELS, SIZES, SizeEntry
-from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+from provisioning.domain.catalogue import CHANNELS, SIZES, SizeEntry
+from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 CHART = Path(__file__).parents[2] / "charts" / "engine-cluster"
 GOLDEN = Path(__file__).with_name("golden")
@@ -233,7 +233,7 @@ def write_golden_files(texts: Callable[[str], Iterable[tuple[Path, str]]]) -> in
     """Regenerate the golden files, delete obsolete ones, and return the exit status."""
     helm = shutil.which("helm")
     if helm is None:
-        print("There is no helm on PATH. `python -m testbed build` builds one.", file=sys.stderr)
+        print("There is no helm on PATH. `python -m tools.testbed build` builds one.", file=sys.stderr)
         return 1
     rendered = dict(texts(helm))
     for folder in {path.parent for path in rendered}:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from testbed.recipe import Recipe
 from tests.kubernetes import Namespace
+from tools.testbed.recipe import Recipe
 
 LIST_WHEELS = """
 import re, sys

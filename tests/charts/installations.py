@@ -16,10 +16,10 @@ from django.conf import settings
 
 from embedded.setup import CHECKOUT
 from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
-from testbed.engine_image import RELEASES, REPOSITORY
 from tests.charts.cases import CHART, EDGE, Values, get_object, merged, render, run_helm
 from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.tokens import EngineClient, Issuer
+from tools.testbed.engine_image import RELEASES, REPOSITORY
 
 OLD, NEW = RELEASES
 POD = "engine-0"

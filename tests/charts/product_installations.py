@@ -12,12 +12,12 @@ import pytest
 from django.conf import settings
 
 from embedded.keyring import SECRETS
-from testbed.bed import NODE_ADDRESS
-from testbed.plane import FIRST_PORT
-from testbed.product import FLOWPLANE, SERVERS
 from tests.charts.cases import ARBITRARY_USER, Object, Values, merged, run_helm
 from tests.charts.product_cases import CHART, TRIAL, host
 from tests.kubernetes import Kubernetes, Namespace, eventually
+from tools.testbed.bed import NODE_ADDRESS
+from tools.testbed.plane import FIRST_PORT
+from tools.testbed.product import FLOWPLANE, SERVERS
 
 RELEASE = "trial"
 METRICS_TOKEN = secrets.token_hex(16)
@@ -78,7 +78,7 @@ def install_product(
     """Install the chart in a new namespace with its Secrets and these extra objects, without waiting for its pods."""
     images = [image for node in kubernetes.get("nodes")["items"] for image in node["status"].get("images", ())]
     if not any(FLOWPLANE in image["names"] for image in images):
-        pytest.fail(f"No node has the image {FLOWPLANE}: `python -m testbed product` imports it.")
+        pytest.fail(f"No node has the image {FLOWPLANE}: `python -m tools.testbed product` imports it.")
     namespace = kubernetes.inside(name)
     flags = ("--kubeconfig", str(kubernetes.kubeconfig), "--namespace", name)
     run_helm(helm, "uninstall", RELEASE, *flags)

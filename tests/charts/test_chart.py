@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 import yaml
 
-from provisioning.spec import STOP_GRACE_SECONDS
+from provisioning.domain.spec import STOP_GRACE_SECONDS
 from tests.charts.cases import (
     ALL,
     CHART,

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from testbed.images import TOOLS
 from tests.charts.cases import Object, Values
 from tests.charts.installations import POD, Installation
 from tests.kubernetes import Kubernetes, Namespace, eventually
+from tools.testbed.images import TOOLS
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from config.postgres_tools import find_tools
+from config.recovery.postgres_tools import find_tools
 from embedded.setup import CHECKOUT
 from tests.charts.shared import PRODUCT, derive_files
 from tests.config.postgres import provide_newer_programs

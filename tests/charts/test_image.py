@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.engine_image import CONTAINERFILE
-from testbed.recipe import read_recipe
 from tests.charts.images import check_pod
 from tests.charts.installations import POD, Installation
+from tools.testbed.engine_image import CONTAINERFILE
+from tools.testbed.recipe import read_recipe
 
 
 @pytest.mark.kubernetes

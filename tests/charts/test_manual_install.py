@@ -11,7 +11,6 @@ import grpc
 import pytest
 from django.conf import settings
 
-from testbed.images import TOOLS
 from tests.charts.cases import Values, get_object, render
 from tests.charts.installations import NEW, OLD, POD, Installation, prepare_installation
 from tests.kubernetes import KubectlError, Kubernetes, eventually
@@ -19,6 +18,7 @@ from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_harness import node_address
 from tests.provisioning.backends.kubernetes_load import RetryingClient
 from tests.provisioning.backends.tokens import Issuer
+from tools.testbed.images import TOOLS
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
 

@@ -14,12 +14,12 @@ import requests
 from pyrage import x25519
 
 from embedded.setup import CHECKOUT
-from testbed.product import NEWER_POSTGRES, SERVERS
 from tests.charts.cases import merged
 from tests.charts.product_installations import IN_PODS, install_product, wait_for_processes
 from tests.kubernetes import Kubernetes, Namespace, eventually
+from tools.testbed.product import NEWER_POSTGRES, SERVERS
 
-# Requires the Flowplane image, which `make test-kubernetes-long` or `python -m testbed product` builds.
+# Requires the Flowplane image, which `make test-kubernetes-long` or `python -m tools.testbed product` builds.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(900)]
 
 NAMESPACE = "flowplane-backup"

@@ -25,14 +25,7 @@ from pyrage import x25519
 
 from common import __version__
 from embedded.http_client import UserClient, confirmation_path, wait_for
-from embedded.sample_monitors import DEFINITIONS, send_sample_events
-from embedded.sample_orders import SampleShop
 from provisioning.backends.engine.store import BackupStore
-from testbed.bed import NODE_ADDRESS
-from testbed.build import HELM
-from testbed.engine_image import REPOSITORY
-from testbed.product import CONTAINERFILE
-from testbed.recipe import read_recipe
 from tests.charts.cases import ARBITRARY_USER, EDGE, merged
 from tests.charts.images import check_pod
 from tests.charts.installations import NEW, OLD, fulfil_orders
@@ -43,8 +36,15 @@ from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_harness import node_address
 from tests.provisioning.backends.tokens import EngineClient
+from tools.screenshots.sample_monitors import DEFINITIONS, send_sample_events
+from tools.screenshots.sample_orders import SampleShop
+from tools.testbed.bed import NODE_ADDRESS
+from tools.testbed.build import HELM
+from tools.testbed.engine_image import REPOSITORY
+from tools.testbed.product import CONTAINERFILE
+from tools.testbed.recipe import read_recipe
 
-# Requires the Flowplane image, which `make test-kubernetes-long` or `python -m testbed product` builds.
+# Requires the Flowplane image, which `make test-kubernetes-long` or `python -m tools.testbed product` builds.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
 NAMESPACE = "flowplane-trial"

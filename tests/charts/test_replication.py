@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from testbed.simulated import SCHEDULING
 from tests.charts.cases import CHART, REPLICATED, Object, Values, get_object, merged, minimal, render, run_helm
 from tests.charts.engine_objects import amount, container_of, pod_of, variables
 from tests.charts.installations import Installation, prepare_installation
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tests.provisioning.backends.tokens import Issuer
+from tools.testbed.simulated import SCHEDULING
 
 pytestmark = pytest.mark.kubernetes
 

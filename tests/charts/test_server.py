@@ -9,12 +9,12 @@ import pytest
 import yaml
 
 from embedded.home import locate
-from testbed.definitions import provide
 from tests.charts import product_cases
 from tests.charts.cases import ALL, NAMESPACE, render
 from tests.charts.customized import PRODUCT
 from tests.charts.dry_run import assert_stored_unchanged
 from tests.kubernetes import KubectlError, Kubernetes, eventually
+from tools.testbed.definitions import provide
 
 pytestmark = pytest.mark.kubernetes
 

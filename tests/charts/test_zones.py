@@ -17,13 +17,13 @@ import pytest
 import yaml
 
 from embedded.setup import CHECKOUT
-from provisioning.catalogue import SIZES
-from testbed.simulated import SCHEDULING, ZONE_LABEL, build_node
+from provisioning.domain.catalogue import SIZES
 from tests.charts.cases import Values, merged
 from tests.charts.customized import ZONES
 from tests.charts.installations import Installation, prepare_installation
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.tokens import Issuer
+from tools.testbed.simulated import SCHEDULING, ZONE_LABEL, build_node
 
 pytestmark = pytest.mark.kubernetes
 

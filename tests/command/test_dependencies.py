@@ -30,7 +30,6 @@ ONLY_IN_THE_WHEEL = {"pip"}
 UNBOUNDED = {"certifi", "eu-vat-rates-data", "regex", "tzdata"}
 # We use private names of these, which any minor release may change.
 ONE_MINOR_VERSION = {"aiokafka", "django-allauth", "drf-spectacular", "minio", "nats-py", "pyzeebe"}
-DEVELOPMENT_TOOLS = {CHECKOUT / "embedded/screenshots.py"}
 
 each_project = pytest.mark.parametrize("project", PROJECTS)
 
@@ -70,7 +69,7 @@ def test_pyproject_lists_what_is_locked(project: str) -> None:
 def test_every_imported_package_is_declared(project: str) -> None:
     packages, declared = PROJECTS[project][1], read_declared(project).keys()
     sources = {path for package in packages for path in (CHECKOUT / project / package).rglob("*.py")}
-    imported = set().union(*map(list_imports, sources - DEVELOPMENT_TOOLS)) - {*sys.stdlib_module_names, *packages}
+    imported = set().union(*map(list_imports, sources)) - {*sys.stdlib_module_names, *packages}
     wheels = packages_distributions()
     assert {name for name in imported if not declared & {*map(canonicalize_name, wheels.get(name, ()))}} == set()
 

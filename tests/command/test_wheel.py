@@ -26,10 +26,10 @@ from embedded.environment import base_environment, chosen_ports
 from embedded.home import locate
 from embedded.machine import database_up, prepare_machine
 from embedded.processes import run
-from embedded.scratch import engine_ports, free_port, temporary_folder
 from embedded.setup import CHECKOUT
 from tests.embedded.helpers import read_until
 from tests.sources import list_sources
+from tools.scratch import engine_ports, free_port, temporary_folder
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

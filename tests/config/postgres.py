@@ -1,8 +1,8 @@
 """The folders with the programs of the tests' PostgreSQL, and of a newer one."""
 
-from embedded import testbench
 from embedded.home import locate
 from embedded.programs import postgres_of, provide_program
+from tools import testbench
 
 PROGRAMS = provide_program(locate().cache, testbench.POSTGRES).parent
 

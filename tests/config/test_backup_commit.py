@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from config.backup import read_commit
+from config.recovery.backup import read_commit
 
 pytestmark = pytest.mark.product
 

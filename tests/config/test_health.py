@@ -17,10 +17,11 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 from pytest_django.fixtures import Settings
 
-from config import backup, health, restore
+from config.monitoring import health
+from config.recovery import backup, restore
 from provisioning import services, workqueue
 from provisioning.backends.base import FoundCluster
-from provisioning.enums import ConditionStatus, ConditionType
+from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, OperationStep, Region
 from provisioning.services import orphans, stale_database
 from tenants.models import MailKind, OutgoingMail

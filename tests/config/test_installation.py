@@ -22,14 +22,14 @@ from cryptography.fernet import Fernet
 from psycopg import sql
 from pyrage import x25519
 
-from bench.seed_installation import fill
 from config import archive
-from config.database_server import PROCESSES
+from config.recovery.database_server import PROCESSES
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
-from embedded.testbench import Testbench
 from tests.config.postgres import provide_newer_programs
 from tests.e2e.canaries import encodings_of
+from tools.bench.seed_installation import fill
+from tools.testbench import Testbench
 
 pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]
 
@@ -825,8 +825,8 @@ AUTOVACUUM_SCRIPT = """
 import django; django.setup()
 import time
 from django.db import connection
-from config import restore
-from config.database_server import database_server
+from config.recovery import restore
+from config.recovery.database_server import database_server
 with database_server() as server, server.new_database():
     with restore._use_database(server.new_name), connection.cursor() as cursor:
         cursor.execute("CREATE TABLE numbers AS SELECT generate_series(1, 300000) AS n")
@@ -853,7 +853,7 @@ def test_autovacuum_does_not_prevent_dropping_the_new_database(
 INTERRUPTED = """
 import django; django.setup()
 from contextlib import suppress
-from config.database_server import database_server
+from config.recovery.database_server import database_server
 with suppress(KeyboardInterrupt), database_server() as server, server.new_database():
     server.connection.pgconn.{call}
     raise KeyboardInterrupt
@@ -878,7 +878,7 @@ def test_error_in_after_restore_aborts_the_restore(
     script = (
         "import django; django.setup()\n"
         "from pathlib import Path\n"
-        "from config import restore\n"
+        "from config.recovery import restore\n"
         "from config.archive import InstallationBackupError\n"
         "def reject(connection, manifest): raise InstallationBackupError('Rejected.')\n"
         "restore.after_restore = reject\n"

@@ -10,7 +10,7 @@ from uuid import uuid4
 
 import pytest
 
-from config.observability import LineFormatter, request_id_var
+from config.web.observability import LineFormatter, request_id_var
 from tests.conftest import WebClient
 
 
@@ -87,7 +87,7 @@ def test_requests_are_logged_on_demand_by_route(client, settings, caplog):
     client.get("/healthz")
     settings.LOG_REQUESTS = True
     client.get(f"/api/v1/clusters/{uuid4()}?secret=canary")
-    lines = [line.message for line in caplog.records if line.name == "config.observability"]
+    lines = [line.message for line in caplog.records if line.name == "config.web.observability"]
     assert lines == ["GET api/v1/clusters/<uuid:cluster_id> 401"]
 
 

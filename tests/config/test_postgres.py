@@ -10,14 +10,14 @@ from django.core.management import CommandError, call_command
 from django.core.management.sql import emit_post_migrate_signal
 from django.db import connection
 
-from config import postgres_version
 from config.archive import InstallationBackupError
+from config.checks import postgres_version
 from config.connections.database import read_database_url
-from config.postgres_tools import find_tools
+from config.recovery.postgres_tools import find_tools
 from embedded import database
 from embedded.setup import CHECKOUT
-from embedded.testbench import Testbench
 from tests.config.postgres import PROGRAMS, provide_newer_programs
+from tools.testbench import Testbench
 
 
 def provide_roles_as_managed_administrator(home, _binaries):

@@ -24,7 +24,7 @@ from common.errors import (
     Permanent,
     Temporary,
 )
-from config import problems
+from config.web import problems
 from tests.conftest import WebClient
 from tests.factories import Person
 

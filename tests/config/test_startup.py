@@ -11,7 +11,7 @@ import pytest
 from django.core.exceptions import ImproperlyConfigured
 from django.test import override_settings
 
-from config import startup
+from config.checks import startup
 from embedded.setup import CHECKOUT
 
 START = "import django; django.setup(); from django.conf import settings; print(f'image=[{settings.ENGINE_IMAGE}]')"

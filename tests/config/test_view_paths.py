@@ -15,8 +15,8 @@ from hypercorn.middleware import AsyncioWSGIMiddleware
 
 from common.errors import Temporary
 from config import asgi
-from config.observability import LineFormatter
 from config.urls import handler404, handler500
+from config.web.observability import LineFormatter
 
 __all__ = ["handler404", "handler500"]
 

@@ -17,11 +17,11 @@ from django.test import Client
 from config import hypercorn
 from config.wsgi import MAX_BODY_BYTES
 from embedded.http_client import wait_for
-from embedded.scratch import free_port
 from embedded.setup import CHECKOUT
 from embedded.supervision import HYPERCORN
 from tests.conftest import set_role
 from tests.factories import make_person
+from tools.scratch import free_port
 
 ORGANIZATION = "/api/v1/organizations/current"
 

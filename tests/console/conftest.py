@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from provisioning import selectors, services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Region
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import ClusterRequest
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 

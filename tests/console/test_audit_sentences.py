@@ -10,7 +10,7 @@ from pathlib import Path
 from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
 from provisioning.services.undo import REVERTIBLE_KINDS
 from tenants import audit, mail
 

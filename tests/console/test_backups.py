@@ -10,7 +10,7 @@ import pytest
 from django.db.models.functions import Now
 
 from provisioning import services
-from provisioning.enums import BackupState, OperationKind
+from provisioning.domain.enums import BackupState, OperationKind
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors import ClusterDetail
 from tenants.models import Organization

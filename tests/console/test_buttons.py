@@ -6,9 +6,10 @@ from functools import partial
 import pytest
 from django.utils import timezone
 
-from provisioning import access, services
+from provisioning import services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Operation, Region
-from provisioning.spec import ClusterRequest
+from provisioning.services import access
 from tests.console.buttons import refusal_of, shown_buttons
 from tests.console.conftest import REGION
 from tests.console.pages import page

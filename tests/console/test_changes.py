@@ -7,10 +7,10 @@ from collections.abc import Callable
 import pytest
 
 from provisioning import services
-from provisioning.enums import BackupState, OperationKind
+from provisioning.domain.enums import BackupState, OperationKind
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Operation, Release, Size
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import ClusterRequest
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
 from tests.console.pages import clusters, operations, page, size_rows, text_of

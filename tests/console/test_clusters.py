@@ -10,7 +10,7 @@ import pytest
 from django.db.models.functions import Now
 
 from provisioning import services
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
 from provisioning.models import Cluster, OperationStep, Region, Release
 from provisioning.selectors import ClusterDetail
 from tests.conftest import WebClient

@@ -8,8 +8,8 @@ from urllib.parse import unquote
 import pytest
 from django.contrib.sessions.models import Session
 
-from provisioning import access
 from provisioning.models import Cluster
+from provisioning.services import access
 from tenants import tokens
 from tenants.models import Credential
 from tenants.roles import Role

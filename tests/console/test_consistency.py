@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from provisioning import selectors, services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Cluster, Operation
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import ClusterRequest
 from tests.console.conftest import REGION
 from tests.console.pages import Browser, page, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE

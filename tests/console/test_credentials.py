@@ -11,9 +11,9 @@ import pytest
 from django.urls import reverse
 from django.utils import timezone
 
-from provisioning import access
 from provisioning.models import Cluster
 from provisioning.selectors import ClusterDetail
+from provisioning.services import access
 from tenants.models import Credential, CredentialSecret
 from tenants.roles import Role
 from tests.conftest import WebClient

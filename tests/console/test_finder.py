@@ -7,8 +7,9 @@ from html import unescape
 
 import pytest
 
-from provisioning import access, services
-from provisioning.spec import ClusterRequest
+from provisioning import services
+from provisioning.domain.spec import ClusterRequest
+from provisioning.services import access
 from tenants.roles import Role
 from tests.console.conftest import REGION
 from tests.console.pages import page

@@ -19,7 +19,7 @@ from console.labels import (
     rollback_title,
     title_of,
 )
-from provisioning.enums import (
+from provisioning.domain.enums import (
     STEP_TITLES,
     BackupReason,
     BackupState,
@@ -33,8 +33,8 @@ from provisioning.enums import (
     StepState,
     label_of,
 )
-from provisioning.spec import Lifecycle
-from provisioning.verdicts import PRIORS, Verdict
+from provisioning.domain.spec import Lifecycle
+from provisioning.domain.verdicts import PRIORS, Verdict
 from tenants.roles import API_SCOPES, Role
 
 MARKS = {"runs", "moves", "waits", "stops", "done", ""}

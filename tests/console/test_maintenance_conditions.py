@@ -9,7 +9,7 @@ from django.urls import reverse
 
 from provisioning import policy, selectors
 from provisioning.conditions import to_json
-from provisioning.enums import Condition, ConditionStatus, ConditionType
+from provisioning.domain.enums import Condition, ConditionStatus, ConditionType
 from provisioning.models import Cluster
 from provisioning.selectors import ClusterDetail
 from provisioning.services import regions

@@ -1,12 +1,12 @@
 """The overview's nodes and partitions. tests/console/test_view_pages.py asks a real engine for them."""
 
 from console.nodes import node_table
-from embedded.scratch import free_port
 from provisioning import selectors
 from provisioning.models import Cluster
 from tenants import tokens
 from tests.console.pages import page, text_of
 from tests.provisioning.rows import make_healthy, offer_release
+from tools.scratch import free_port
 
 
 def test_a_node_that_the_engine_omits_is_not_running(alice, orders):

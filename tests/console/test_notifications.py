@@ -10,9 +10,9 @@ from django.test.utils import CaptureQueriesContext
 from django.utils import timezone
 
 from provisioning import services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Announcement, Cluster, Operation
 from provisioning.services import drills
-from provisioning.spec import ClusterRequest
 from tenants.roles import Role
 from tests.conftest import set_role
 from tests.console.conftest import REGION

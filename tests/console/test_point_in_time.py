@@ -17,7 +17,7 @@ from common.errors import Temporary
 from console.buttons import copy_url
 from console.times import format_time, format_time_input
 from provisioning import executor, services
-from provisioning.enums import OperationKind
+from provisioning.domain.enums import OperationKind
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy import format_instant
 from provisioning.selectors import ClusterDetail

@@ -7,7 +7,7 @@ from django.db import connection
 from django.test.utils import CaptureQueriesContext
 
 from provisioning import services
-from provisioning.spec import ClusterRequest
+from provisioning.domain.spec import ClusterRequest
 from tests.console.conftest import REGION
 from tests.console.pages import page, text_of
 

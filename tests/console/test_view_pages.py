@@ -7,7 +7,6 @@ import pytest
 
 from console.csp import POLICY
 from embedded.http_client import wait_for
-from embedded.scratch import free_port
 from provisioning import services
 from provisioning.backends.engine.view import ViewClient
 from provisioning.models import Cluster
@@ -17,6 +16,7 @@ from tests.console.pages import page, text_of
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import MODEL, view_engine
+from tools.scratch import free_port
 
 __all__ = ["view_engine"]
 

@@ -9,10 +9,10 @@ import pytest
 
 from embedded.engine import provide_engine
 from embedded.machine import running
-from embedded.scratch import temporary_folder
 from tests.collector import collecting
 from tests.e2e.stack import Stack, temporary_machine
 from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
+from tools.scratch import temporary_folder
 
 
 @contextlib.contextmanager

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from playwright.sync_api import expect
 
 from embedded.http_client import wait_for
-from embedded.scratch import free_port
 from embedded.setup import CHECKOUT
+from tools.scratch import free_port
 
 KEY = b"\xfb\xff" + secrets.token_bytes(30)  # base64 and base64url spell this beginning differently
 ENVIRONMENT = {"VARIABLES_KEY": KEY.hex(), "PYTHONUTF8": "1"}

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from embedded.screenshots import DESKTOP, PHONE, BrowserUser
 from embedded.setup import CHECKOUT
+from tools.screenshots.tour import DESKTOP, PHONE, BrowserUser
 
 AXE = CHECKOUT / "node_modules/axe-core/axe.min.js"
 WIDE_SCREEN = (1920, 1080)

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from allauth.mfa.totp.internal.auth import format_hotp_value, hotp_value
 from playwright.sync_api import expect
 
-from embedded.screenshots import PASSWORD
 from tests.engine_releases import CURRENT_RELEASE
+from tools.screenshots.tour import PASSWORD
 
 FORMER_RELEASE = "8.5.8"
 TO_FORMER_ENGINE = """

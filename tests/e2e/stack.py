@@ -26,10 +26,10 @@ from embedded.errors import SetupError
 from embedded.http_client import UserClient, confirmation_path, wait_for
 from embedded.machine import Machine, prepare_machine, wait_for_web
 from embedded.processes import OsProcess, user_arguments
-from embedded.scratch import engine_ports, free_ports, temporary_home
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
-from embedded.testbench import copy_migrated_database
+from tools.scratch import engine_ports, free_ports, temporary_home
+from tools.testbench import copy_migrated_database
 
 # Generous even on a busy machine.
 TIMEOUT_SECONDS = 300.0

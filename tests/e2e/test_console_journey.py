@@ -7,9 +7,9 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.stack import Stack
+from tools.screenshots.tour import BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine]
 

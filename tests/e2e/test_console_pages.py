@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
+from tools.screenshots.tour import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
 

@@ -16,7 +16,7 @@ import requests
 
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
-from provisioning.periodic import MAX_NOTIFICATIONS
+from provisioning.reconciler.periodic import MAX_NOTIFICATIONS
 from tests.e2e.freezing import worker_frozen_mid_reconcile
 from tests.e2e.stack import Customer, Stack
 

@@ -9,9 +9,9 @@ import pytest
 from playwright.sync_api import expect
 
 from embedded.http_client import wait_for
-from embedded.screenshots import PASSWORD, BrowserUser, browser
 from embedded.setup import VENV
 from tests.e2e.page_checks import PageChecker
+from tools.screenshots.tour import PASSWORD, BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine]
 

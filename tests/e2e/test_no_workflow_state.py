@@ -23,7 +23,6 @@ from pyzeebe.proto import gateway_pb2_grpc
 
 import examples.order_fulfilment
 from embedded.http_client import wait_for
-from embedded.sample_orders import SampleShop
 from provisioning.backends.local.layout import RegionFolder
 from tests.e2e import monitor_requests
 from tests.e2e.bills import download_bills
@@ -42,6 +41,7 @@ from tests.e2e.clusters import mark_time
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.stack import Stack
 from tests.e2e.view_requests import ViewRequests
+from tools.screenshots.sample_orders import SampleShop
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from embedded.screenshots import IMAGES_DIR, take_screenshots
+from tools.screenshots.tour import IMAGES_DIR, take_screenshots
 
 pytestmark = pytest.mark.browser
 

@@ -13,7 +13,7 @@ import pytest
 from embedded.http_client import wait_for
 from embedded.machine import running
 from embedded.setup import CHECKOUT
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
 from tests.e2e.clusters import connect, mark_time, roll, running_cluster, steps_of
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
 from tests.e2e.waiting_instance import WaitingInstance

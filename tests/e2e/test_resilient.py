@@ -15,7 +15,7 @@ from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.ports import read_ports, require_free
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.secret import read_secret
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
 from tests.e2e import canaries
 from tests.e2e.bills import invoice_now
 from tests.e2e.clusters import (

@@ -6,11 +6,11 @@ import pytest
 from playwright.sync_api import expect
 
 from embedded.http_client import wait_for
-from embedded.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
-from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
 from tests.e2e.encrypted_variables import decode_variables
 from tests.e2e.monitor_pages import walk_monitors
 from tests.e2e.page_checks import PageChecker
+from tools.screenshots.sample_orders import CARRIER_ERROR, MODELS, PROVIDER_ERROR
+from tools.screenshots.tour import DESKTOP, PHONE, BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine]
 

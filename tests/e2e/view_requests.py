@@ -6,8 +6,8 @@ from urllib.parse import quote
 import requests
 
 from embedded.http_client import wait_for
-from embedded.scratch import free_port
 from tests.e2e import monitor_requests
+from tools.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
 CONSOLE_PAGES = (

@@ -10,8 +10,8 @@ import pytest
 
 from embedded.accounts import service_account
 from embedded.home import Home
-from embedded.scratch import temporary_folder
-from embedded.testbench import Testbench
+from tools.scratch import temporary_folder
+from tools.testbench import Testbench
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -18,10 +18,10 @@ from embedded import keyring
 from embedded.environment import base_environment, chosen_settings
 from embedded.home import Home, locate, prepare
 from embedded.machine import lock_home, prepare_machine, running, take_down
-from embedded.scratch import free_ports
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
 from tests.config.archives import exhaust, make_manifest
+from tools.scratch import free_ports
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

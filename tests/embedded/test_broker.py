@@ -4,7 +4,7 @@ import redis
 
 from embedded import broker
 from embedded.processes import processes_inside
-from embedded.testbench import Testbench
+from tools.testbench import Testbench
 
 
 def connect(bench: Testbench) -> redis.Redis:

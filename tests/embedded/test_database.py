@@ -13,7 +13,7 @@ from embedded.errors import SetupError
 from embedded.processes import OsProcess, run, user_arguments
 
 if TYPE_CHECKING:
-    from embedded.testbench import Testbench
+    from tools.testbench import Testbench
 
 
 def connect(bench: Testbench, role: str, dbname: str = "flowplane") -> psycopg.Connection:

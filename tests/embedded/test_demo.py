@@ -19,10 +19,10 @@ from embedded.environment import base_environment
 from embedded.home import locate
 from embedded.http_client import UserClient
 from embedded.processes import OsProcess, processes, runs_inside
-from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT
-from embedded.testbench import copy_migrated_database
 from tests.embedded.helpers import modes_of_parents, read_until
+from tools.scratch import engine_ports, free_port
+from tools.testbench import copy_migrated_database
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

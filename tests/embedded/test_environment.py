@@ -22,7 +22,7 @@ from embedded.errors import SetupError
 from embedded.home import Home
 from embedded.keyring import SECRETS, secret_file
 from embedded.setup import CHECKOUT
-from embedded.testbench import Testbench
+from tools.testbench import Testbench
 
 
 def load_settings(variables: dict[str, str]) -> str:

@@ -5,13 +5,13 @@ import subprocess
 import sys
 
 from embedded.processes import OsProcess
-from embedded.scratch import free_port, reserve_ports, temporary_home
 from embedded.setup import CHECKOUT
 from tests.embedded.conftest import wait_until
+from tools.scratch import free_port, reserve_ports, temporary_home
 
 
 def port_of_another_process() -> int:
-    program = "from embedded.scratch import free_port; print(free_port())"
+    program = "from tools.scratch import free_port; print(free_port())"
     return int(subprocess.check_output([sys.executable, "-c", program], cwd=CHECKOUT))
 
 
@@ -36,6 +36,6 @@ def test_temporary_home_cleanup_stops_only_its_own_processes() -> None:
 
 def test_block_with_a_port_in_use_is_skipped(monkeypatch) -> None:
     first = reserve_ports().start + 1
-    monkeypatch.setattr("embedded.scratch.BLOCKS", range(first, first + 20, 10))
+    monkeypatch.setattr("tools.scratch.BLOCKS", range(first, first + 20, 10))
     with socket.create_server(("127.0.0.1", first + 3)):
         assert reserve_ports() == range(first + 10, first + 20)

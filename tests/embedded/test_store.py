@@ -14,7 +14,7 @@ from embedded.keyring import secret_file
 from embedded.processes import OsProcess, processes_inside
 
 if TYPE_CHECKING:
-    from embedded.testbench import Testbench
+    from tools.testbench import Testbench
 
 
 def client(bench: Testbench, secret: str | None = None) -> Minio:

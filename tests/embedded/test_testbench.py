@@ -11,13 +11,13 @@ import pytest
 from embedded.errors import SetupError
 from embedded.home import Home, prepare
 from embedded.processes import processes_inside, runs_inside
-from embedded.scratch import delete_abandoned_folders
 from embedded.setup import CHECKOUT
-from embedded.testbench import reset
 from tests.embedded.conftest import wait_until
+from tools.scratch import delete_abandoned_folders
+from tools.testbench import reset
 
 OWNER = (
-    "import os, signal; from embedded.testbench import Testbench; bench = Testbench(); bench.start(); "
+    "import os, signal; from tools.testbench import Testbench; bench = Testbench(); bench.start(); "
     "print(bench.home.root.parent, flush=True); signal.pause()"
 )
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from embedded.scratch import free_port
+from tools.scratch import free_port
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 

@@ -17,9 +17,9 @@ from billing.models import (
     VatRate,
 )
 from billing.services.receivables import take_in_invoices
-from provisioning import access, services
+from provisioning import services
 from provisioning.models import Announcement, Cluster
-from provisioning.services import stale_database
+from provisioning.services import access, stale_database
 from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail, User

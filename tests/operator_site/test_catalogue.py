@@ -9,7 +9,7 @@ from django.conf import settings
 from django.core.management import CommandError, call_command
 
 from billing.models import Plan
-from provisioning.catalogue import SIZE_RANGES
+from provisioning.domain.catalogue import SIZE_RANGES
 from provisioning.models import Channel, Region, Release, Size
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent

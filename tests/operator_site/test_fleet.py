@@ -14,7 +14,7 @@ from django.urls import reverse
 from embedded.setup import CHECKOUT
 from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.enums import PauseReason
+from provisioning.domain.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
 from provisioning.services.reconcile_results import MAX_EXITS
 from tenants.admin.display import page_of

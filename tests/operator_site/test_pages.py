@@ -15,7 +15,7 @@ from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
 from billing.models import Subscription
-from provisioning.enums import OrphanState, PauseReason
+from provisioning.domain.enums import OrphanState, PauseReason
 from provisioning.models import Channel, Cluster, Installation, Operation, Orphan, Region, Release
 from provisioning.services import orphans, stale_database
 from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, Organization, SigningKey, User

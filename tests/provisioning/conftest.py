@@ -16,10 +16,10 @@ from pytest_django.plugin import DjangoDbBlocker
 
 from billing.models import Subscription
 from provisioning import executor, reconciler, workqueue
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Backup, Channel, Cluster, Operation, Region, Size
 from provisioning.outage import DatabaseOutage
 from provisioning.selectors import archives
-from provisioning.spec import ClusterRequest
 from tenants.models import Audience, Organization
 from tests.factories import Person, make_person
 from tests.provisioning.fake_region import FakeRegion

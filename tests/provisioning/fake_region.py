@@ -15,8 +15,7 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.former import FormerEngine
-from provisioning.errors import Fenced
-from provisioning.spec import (
+from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredRelease,
@@ -28,6 +27,7 @@ from provisioning.spec import (
     ReleaseState,
     TaskState,
 )
+from provisioning.errors import Fenced
 from tests.provisioning.fake_bucket import FakeBucket, write_point
 
 

@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning import reconciler, selectors, services
-from provisioning.enums import OPEN_STATES, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor, PrincipalKind
 from tests.factories import Person

@@ -21,7 +21,7 @@ from django.db.models import F
 from django.db.models.functions import Now
 
 from provisioning import executor, planner, reconciler, services
-from provisioning.enums import OPEN_STATES
+from provisioning.domain.enums import OPEN_STATES
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.services import ReconcileResult
 from tests.factories import Person

@@ -7,7 +7,7 @@ from typing import Any
 from django.db.models.functions import Now
 
 from provisioning.conditions import to_json
-from provisioning.enums import (
+from provisioning.domain.enums import (
     OPEN_STATES,
     BackupReason,
     BackupState,

@@ -26,7 +26,7 @@ from typing import Any, cast
 from uuid import UUID
 
 from provisioning.backends.base import ClusterBackend
-from provisioning.spec import DesiredCluster, ObservedCluster
+from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from tests.provisioning.fake_region import FakeRegion
 
 FOLDER_VARIABLE = "SHARED_REGION_FOLDER"

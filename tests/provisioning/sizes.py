@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from provisioning.catalogue import SizeEntry
+from provisioning.domain.catalogue import SizeEntry
 from provisioning.models import Size
 
 # The names must match those that migrations 0017 and 0022 look for.

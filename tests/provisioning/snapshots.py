@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 from uuid import UUID
 
-from provisioning.spec import (
+from provisioning.domain.spec import (
     DesiredCluster,
     DesiredRelease,
     DesiredSize,

@@ -15,12 +15,21 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from common.errors import NotFound, Temporary
-from provisioning import reconciler, selectors, services, verdicts, workqueue
-from provisioning.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning import reconciler, selectors, services, workqueue
+from provisioning.domain import verdicts
+from provisioning.domain.enums import (
+    BackupReason,
+    BackupState,
+    OperationKind,
+    OperationState,
+    Phase,
+    StepKind,
+    StepState,
+)
+from provisioning.domain.verdicts import Verdict
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
 from provisioning.services import orphans, schedules
-from provisioning.verdicts import Verdict
 from tenants.paging import Page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person

@@ -12,10 +12,10 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from provisioning import reconciler, selectors, services, sql, workqueue
-from provisioning.enums import ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.enums import ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.spec import Lifecycle
+from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster, Operation
-from provisioning.spec import Lifecycle
-from provisioning.verdicts import Verdict
 from tenants.models import Organization
 from tests.factories import Person, make_organization
 from tests.provisioning.conftest import cluster_request, make_clusters

@@ -15,11 +15,12 @@ from django.db import connection, transaction
 from django.db.models.functions import Now
 
 from embedded.http_client import wait_for
-from provisioning import executor, periodic, services
+from provisioning import executor, services
 from provisioning.backends.base import ClusterBackend
-from provisioning.enums import OPEN_STATES, OperationKind, OperationState
+from provisioning.domain.enums import OPEN_STATES, OperationKind, OperationState
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
-from provisioning.spec import Lifecycle
+from provisioning.reconciler import periodic
 from tests.factories import Person
 from tests.provisioning import shared_region
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan

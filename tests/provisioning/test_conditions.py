@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from provisioning.conditions import TEXTS, code_of, derive, from_json, to_json, with_transitions
-from provisioning.enums import Condition, ConditionStatus, ConditionType
+from provisioning.domain.enums import Condition, ConditionStatus, ConditionType
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import next_action
-from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 from tests.provisioning.snapshots import HEALTHY, STOPPED, desired
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from provisioning import reconciler, selectors, services
-from provisioning.enums import ConditionType, OperationState, Phase
+from provisioning.domain.enums import ConditionType, OperationState, Phase
+from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster
-from provisioning.verdicts import Verdict
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request

@@ -9,7 +9,7 @@ from django.db.models import F
 from django.db.models.functions import Now
 
 from provisioning import selectors, services
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.errors import InMaintenance
 from provisioning.models import Cluster, Region
 from provisioning.services import regions, schedules

@@ -11,12 +11,13 @@ from django.db.models.functions import Now
 
 from billing.errors import LimitReached
 from billing.plans import FREE
-from provisioning import errors, periodic, reconciler, selectors, services
+from provisioning import errors, reconciler, selectors, services
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.former import FormerEngine
-from provisioning.enums import BackupReason
+from provisioning.domain.enums import BackupReason
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
 from provisioning.models import Backup, Cluster, Operation, Orphan, Size
+from provisioning.reconciler import periodic
 from provisioning.services import orphans, schedules, stale_database
 from tenants.errors import NameTaken
 from tenants.paging import parse_page

@@ -11,10 +11,10 @@ import pytest
 from django.db import InternalError, connection
 from django.db.models.functions import Now
 
-from config import problems
+from config.web import problems
 from provisioning import executor, reconciler, services
 from provisioning.backends.base import ClusterBackend
-from provisioning.enums import OPEN_STATES, OperationState
+from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.models import Cluster
 from provisioning.services import reconcile_results
 from provisioning.services.operations import open_operation

@@ -17,16 +17,17 @@ from django.db import transaction
 from django.db.models.functions import Now
 
 from common.errors import Conflict, Permanent
-from provisioning import executor, periodic, selectors, services
+from provisioning import executor, selectors, services
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.local.inventory import take_inventory
 from provisioning.backends.local.layout import RegionFolder
-from provisioning.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.spec import BackupRef, Lifecycle
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
+from provisioning.reconciler import periodic
 from provisioning.services import drills, orphans, schedules
-from provisioning.spec import BackupRef, Lifecycle
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request

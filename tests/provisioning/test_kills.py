@@ -21,7 +21,7 @@ from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.former import FormerEngine
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
 from provisioning.services import ReconcileResult

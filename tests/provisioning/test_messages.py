@@ -18,7 +18,7 @@ from django.db import connection
 from django.db.models import QuerySet
 
 from provisioning import services, workqueue
-from provisioning.enums import OPEN_STATES, OperationState, StepKind
+from provisioning.domain.enums import OPEN_STATES, OperationState, StepKind
 from provisioning.models import Cluster, Operation, OperationStep
 from tests.factories import Person
 from tests.provisioning import shared_region

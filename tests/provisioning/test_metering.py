@@ -17,11 +17,12 @@ from billing.pricing.periods import Period
 from billing.services.backup_storage import CLAIM_TTL
 from billing.services.periods import close_period
 from common.errors import Permanent, Temporary
-from provisioning import periodic, services
+from provisioning import services
 from provisioning.backends.engine.store import NoBackupStore
+from provisioning.domain.spec import ObservedUsage
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
+from provisioning.reconciler import periodic
 from provisioning.services import orphans, store_usage
-from provisioning.spec import ObservedUsage
 from tenants.db_time import database_now
 from tests.billing.histories import measure
 from tests.provisioning.conftest import cluster_request, put_on_plan

@@ -11,12 +11,13 @@ import pytest
 from django.db.models.functions import Now
 
 from common.errors import Conflict, ControlPlaneError
-from provisioning import periodic, selectors, services
+from provisioning import selectors, services
 from provisioning.backends.base import FoundCluster
-from provisioning.enums import BackupState, OperationState, OrphanState, PauseReason, Phase
+from provisioning.domain.enums import BackupState, OperationState, OrphanState, PauseReason, Phase
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Installation, Operation, Orphan
 from provisioning.models import Region as RegionRow
+from provisioning.reconciler import periodic
 from provisioning.services import orphans, stale_database
 from tenants import services as tenancy
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret

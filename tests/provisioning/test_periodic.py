@@ -13,8 +13,9 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from config import celery_app
-from provisioning import periodic, reconciler, services, workqueue
+from provisioning import reconciler, services, workqueue
 from provisioning.models import Cluster
+from provisioning.reconciler import periodic
 from tenants import tokens
 from tenants.models import Organization
 from tests.factories import Person

@@ -10,7 +10,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import (
+    STOP_GRACE_SECONDS,
+    BackupRef,
+    DesiredCluster,
+    DesiredData,
+    DesiredRelease,
+    DesiredSize,
+    Lifecycle,
+    ObservedCluster,
+    ObservedNode,
+    ReleaseState,
+    TaskState,
+)
 from provisioning.planner import (
     Action,
     DiscardPrevious,
@@ -27,19 +40,6 @@ from provisioning.planner import (
     is_steady,
     next_action,
     simulate,
-)
-from provisioning.spec import (
-    STOP_GRACE_SECONDS,
-    BackupRef,
-    DesiredCluster,
-    DesiredData,
-    DesiredRelease,
-    DesiredSize,
-    Lifecycle,
-    ObservedCluster,
-    ObservedNode,
-    ReleaseState,
-    TaskState,
 )
 from tests.provisioning.snapshots import HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 

@@ -13,8 +13,8 @@ from django.db import connection, transaction
 
 from billing.models import Subscription
 from provisioning import executor, services
+from provisioning.domain.spec import ClusterRequest
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Region
-from provisioning.spec import ClusterRequest
 from tenants.db_time import database_now
 from tenants.models import Organization
 from tests.factories import Person, unique

@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 
 from provisioning import executor, reconciler, services, workqueue
 from provisioning.backends.base import ClusterBackend
-from provisioning.enums import OPEN_STATES, OperationState
+from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.models import Cluster, Operation
 from provisioning.sql import MAX_WORKER_CRASHES
 from tests.factories import Person

@@ -11,7 +11,7 @@ import pytest
 from billing.errors import LimitReached
 from billing.plans import FREE
 from provisioning import services
-from provisioning.enums import OPEN_STATES
+from provisioning.domain.enums import OPEN_STATES
 from provisioning.errors import NoRegionAvailable
 from provisioning.models import Cluster, Operation, Region
 from tests.factories import Person, make_person

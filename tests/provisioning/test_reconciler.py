@@ -13,11 +13,11 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from provisioning import planner, reconciler, selectors, services, workqueue
-from provisioning.enums import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning.domain.enums import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning.domain.spec import ObservedCluster, ObservedNode, ReleaseState
+from provisioning.domain.verdicts import PRIORS, Pace, Verdict
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
-from provisioning.spec import ObservedCluster, ObservedNode, ReleaseState
-from provisioning.verdicts import PRIORS, Pace, Verdict
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion

@@ -17,13 +17,14 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from common.errors import Conflict, Permanent
-from provisioning import executor, periodic, selectors, services
+from provisioning import executor, selectors, services
 from provisioning.backends.base import ClusterBackend
-from provisioning.enums import ConditionType, OperationState, RegionState
+from provisioning.domain.enums import ConditionType, OperationState, RegionState
+from provisioning.domain.spec import ReleaseState
 from provisioning.errors import InvalidSpec, NoRegionAvailable, RegionUnreachable
 from provisioning.models import Cluster, Operation, Region
+from provisioning.reconciler import periodic
 from provisioning.services import regions, schedules
-from provisioning.spec import ReleaseState
 from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan

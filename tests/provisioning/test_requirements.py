@@ -2,8 +2,9 @@
 
 import pytest
 
-from provisioning import periodic, selectors, services
+from provisioning import selectors, services
 from provisioning.models import Channel, Cluster, Region
+from provisioning.reconciler import periodic
 from provisioning.services import regions
 from provisioning.services.undo import soft_delete_cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE

@@ -13,11 +13,11 @@ from django.test.utils import CaptureQueriesContext
 
 from common.errors import Permanent, Temporary
 from provisioning import planner, reconciler, selectors, services
-from provisioning.enums import BackupState, OperationState, PauseReason, Phase, StepKind
+from provisioning.domain.enums import BackupState, OperationState, PauseReason, Phase, StepKind
+from provisioning.domain.spec import ReleaseState
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import schedules, stale_database
-from provisioning.spec import ReleaseState
 from tenants.paging import parse_page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person

@@ -11,7 +11,7 @@ from billing.errors import LimitReached
 from billing.plans import FREE
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from provisioning import selectors, services
-from provisioning.enums import OperationKind, StepKind
+from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.errors import (
     AlreadyDeleting,
     DeletionProtected,

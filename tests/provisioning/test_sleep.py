@@ -9,7 +9,7 @@ from billing.enums import Meter
 from billing.services import budgets
 from common.errors import Conflict, NotPermitted
 from provisioning import selectors, services
-from provisioning.enums import OperationKind, SleepReason
+from provisioning.domain.enums import OperationKind, SleepReason
 from provisioning.errors import ConfirmationNeeded
 from provisioning.models import Cluster, Installation
 from provisioning.selectors.sleep import find_sleep

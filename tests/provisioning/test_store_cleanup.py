@@ -15,13 +15,14 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from common.errors import Permanent, Temporary
-from provisioning import executor, periodic, services
+from provisioning import executor, services
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.store import StoreClient
-from provisioning.enums import BackupState, OperationKind, OrphanState, PauseReason
+from provisioning.domain.enums import BackupState, OperationKind, OrphanState, PauseReason
+from provisioning.domain.placement import format_minute
 from provisioning.management.commands.clock import BackgroundTask
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Installation, Operation, Orphan, Region
-from provisioning.placement import format_minute
+from provisioning.reconciler import periodic
 from provisioning.services import orphans, store_cleanup
 from provisioning.services.undo import soft_delete_cluster
 from tenants.models import Organization

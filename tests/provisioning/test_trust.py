@@ -5,7 +5,7 @@ import ssl
 import certifi
 import pytest
 
-from config import metrics
+from config.monitoring import metrics
 from provisioning import trust
 from tests.provisioning.backends.conftest import make_authority
 

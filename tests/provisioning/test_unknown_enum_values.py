@@ -9,9 +9,9 @@ from django.db.models.functions import Now
 from rest_framework.test import APIClient
 
 from provisioning import reconciler, selectors, services
-from provisioning.enums import OpenEnum, OperationKind, OperationState, StepKind, StepState
+from provisioning.domain.enums import OpenEnum, OperationKind, OperationState, StepKind, StepState
+from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster, Operation
-from provisioning.verdicts import Verdict
 from tests.conftest import WebClient
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request

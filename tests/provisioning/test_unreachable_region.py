@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 
 from provisioning import services, workqueue
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Cluster, Operation, Region
 from tests.factories import Person, make_person
 from tests.provisioning import shared_region

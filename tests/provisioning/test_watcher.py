@@ -14,8 +14,9 @@ from django.db import InterfaceError, OperationalError
 from django.db.models.functions import Now
 
 from common.errors import Permanent
-from provisioning import services, watcher, workqueue
+from provisioning import services, workqueue
 from provisioning.models import Cluster, Region
+from provisioning.reconciler import watcher
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion

@@ -20,13 +20,13 @@ from embedded.database import superuser_address
 from embedded.http_client import UserClient, wait_for
 from embedded.journey import Journey
 from embedded.machine import Machine, database_up, prepare_machine, running
-from embedded.scratch import engine_ports, free_ports, reserve_ports, temporary_home
 from embedded.terminal import Terminal
-from provisioning.catalogue import SIZES
+from provisioning.domain.catalogue import SIZES
 from tests.e2e.stack import Customer, Stack
 from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import FormerCluster, former_cluster
 from tests.released import key
+from tools.scratch import engine_ports, free_ports, reserve_ports, temporary_home
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(600)]
 

@@ -68,7 +68,7 @@ def prepare(suites: Sequence[Suite]) -> None:
         set_up(suite.name)
     if needs_testbed:
         print("Building the testbed. The first time, that takes 10 to 20 minutes.", flush=True)
-        run([sys.executable, "-m", "testbed", "build"], purpose="Building the testbed", cwd=CHECKOUT)
+        run([sys.executable, "-m", "tools.testbed", "build"], purpose="Building the testbed", cwd=CHECKOUT)
 
 
 def run_suites(suites: Sequence[Suite], passes: Passes) -> list[Result]:

@@ -19,8 +19,8 @@ from embedded.setup import CHECKOUT
 from tests.runner.suites import KUBERNETES, Suite, select
 
 PYTEST = (sys.executable, "-m", "pytest")
-ON_BENCH = (sys.executable, "-m", "embedded", "bench", "--")
-ON_TESTBED = (sys.executable, "-m", "testbed", "around", "--")
+ON_BENCH = (sys.executable, "-m", "tools.testbench", "--")
+ON_TESTBED = (sys.executable, "-m", "tools.testbed", "around", "--")
 PROGRESS_SECONDS = 30
 
 

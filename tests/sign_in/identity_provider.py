@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from django.conf import settings
 
-from embedded.scratch import free_port
 from engine.tests.npm_tools import BIN, provide_npm_packages
+from tools.scratch import free_port
 
 SOURCE = Path(__file__).with_name("provider")
 CLIENT_SECRET = "s3cret+with/odd=characters%41&"

@@ -21,8 +21,6 @@ from allauth.socialaccount.providers.oauth2.client import OAuth2Client
 from django.test import Client
 from playwright.sync_api import expect
 
-from embedded import screenshots
-from embedded.scratch import free_port
 from tenants.auth import oidc_provider
 from tenants.models import OutgoingMail, User
 from tests.e2e.page_checks import PageChecker
@@ -40,6 +38,8 @@ from tests.sign_in.visitor import (
 )
 from tests.tenants.accounts import actions_of, code_of
 from tests.tenants.transactions import committed
+from tools.scratch import free_port
+from tools.screenshots import tour
 
 START, CALLBACK = "/accounts/oidc/login/", "/accounts/oidc/callback/"
 
@@ -349,10 +349,10 @@ def web_url(provider):
 def test_an_invitation_survives_the_round_trip_in_a_real_browser(web_url):
     link = invite(address := new_address())
     invite(address)  # without the link, the console would show this newer one
-    with screenshots.browser() as context:
+    with tour.browser() as context:
         page, errors = context.new_page(), []
         page.on("console", lambda message: errors.append(message.text) if message.type == "error" else None)
-        checker = PageChecker(screenshots.BrowserUser(page, web_url))
+        checker = PageChecker(tour.BrowserUser(page, web_url))
         for path in ("/accounts/login/", "/accounts/signup/", link):
             page.goto(web_url + path)
             checker.check()

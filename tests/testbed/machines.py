@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from testbed.bed import CONTROL_GROUPS, KERNEL_SETTINGS, PRIVATE_FOLDERS
+from tools.testbed.bed import CONTROL_GROUPS, KERNEL_SETTINGS, PRIVATE_FOLDERS
 
 NAMESPACES = ("--net", "--mount", "--pid")
 # Reaps orphaned processes, as PID 1 must, and prints a line when it is ready.

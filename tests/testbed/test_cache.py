@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.cache import build_cached, read_files
+from tools.testbed.cache import build_cached, read_files
 
 
 def test_same_inputs_are_built_once(tmp_path: Path) -> None:

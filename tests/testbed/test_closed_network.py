@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed.bed import NODE_ADDRESS, Bed
 from tests.testbed.routes import OUTSIDE_ADDRESSES, route_to
+from tools.testbed.bed import NODE_ADDRESS, Bed
 
 pytestmark = [pytest.mark.kubernetes]
 

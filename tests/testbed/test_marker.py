@@ -20,7 +20,7 @@ class NestedTestbed:
     """A separate testbed, whose marker the tests may delete."""
 
     def __init__(self, home: Path) -> None:
-        self._testbed = [sys.executable, "-m", "testbed", "--home", str(home)]
+        self._testbed = [sys.executable, "-m", "tools.testbed", "--home", str(home)]
 
     def testbed(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*self._testbed, *arguments], check=False, capture_output=True, text=True)

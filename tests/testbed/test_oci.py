@@ -5,7 +5,7 @@ import tarfile
 from hashlib import sha256
 from pathlib import Path
 
-from testbed.oci import Image, write_archive, write_layer
+from tools.testbed.oci import Image, write_archive, write_layer
 
 
 def tree(folder: Path) -> Path:

@@ -16,19 +16,19 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from testbed.bed import Bed
 from tests.kubernetes import eventually
 from tests.testbed.machines import groups, machine
+from tools.testbed.bed import Bed
 
 pytestmark = [pytest.mark.kubernetes]
 
 
 def command(home: Path, *arguments: str) -> list[str]:
-    return [sys.executable, "-m", "testbed", "--home", str(home), *arguments]
+    return [sys.executable, "-m", "tools.testbed", "--home", str(home), *arguments]
 
 
 def run_testbed(home: Path, *arguments: str) -> str:
-    """Run `python -m testbed` and return its output."""
+    """Run `python -m tools.testbed` and return its output."""
     return subprocess.run(command(home, *arguments), check=True, capture_output=True, text=True).stdout
 
 
@@ -115,7 +115,7 @@ def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
 
 def test_folder_without_the_marker_is_not_deleted(tmp_path: Path) -> None:
     (tmp_path / "precious").touch()
-    argv = [sys.executable, "-m", "testbed", "--home", str(tmp_path), "down"]
+    argv = [sys.executable, "-m", "tools.testbed", "--home", str(tmp_path), "down"]
     result = subprocess.run(argv, check=False, capture_output=True, text=True)
     assert result.returncode == 1
     assert "Refusing to delete" in result.stderr

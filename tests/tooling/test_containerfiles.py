@@ -12,11 +12,11 @@ from django.apps import apps
 from django.conf import settings
 
 from embedded.setup import CHECKOUT
-from testbed import assembly, engine_image, product
-from testbed.build import HELM
-from testbed.containerfile import read_instructions
-from testbed.recipe import Recipe, read_recipe
 from tests.sources import list_imports
+from tools.testbed import assembly, engine_image, product
+from tools.testbed.build import HELM
+from tools.testbed.containerfile import read_instructions
+from tools.testbed.recipe import Recipe, read_recipe
 
 # A folder -> the packages that it imports only for the demo, or to build the wheel. An image does neither.
 OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}

@@ -9,7 +9,7 @@ import pytest
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
-from testbed.recipe import Recipe, Wheels, read_recipe
+from tools.testbed.recipe import Recipe, Wheels, read_recipe
 
 FROM = "FROM debian:bookworm-slim"
 PIP = "pip install --no-deps --require-hashes --only-binary :all: --no-compile"

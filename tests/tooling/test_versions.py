@@ -10,10 +10,10 @@ import yaml
 
 from common import __version__
 from embedded.setup import CHECKOUT
-from provisioning.catalogue import CURRENT_RELEASE
-from testbed import engine_image, product
-from testbed.recipe import VERSION_LABEL, read_recipe
+from provisioning.domain.catalogue import CURRENT_RELEASE
 from tests.engine_releases import LATER_RELEASE
+from tools.testbed import engine_image, product
+from tools.testbed.recipe import VERSION_LABEL, read_recipe
 
 
 def find_all(pattern: str, name: str | Path) -> list[str]:

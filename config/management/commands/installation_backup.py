@@ -7,8 +7,8 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandParser
 
-from config.backup import back_up, record_backup
 from config.management.errors import as_command_error
+from config.recovery.backup import back_up, record_backup
 
 
 class Command(BaseCommand):

@@ -8,7 +8,7 @@ from typing import Any
 from django.core.management.base import BaseCommand, CommandParser
 
 from config.management.errors import as_command_error
-from config.restore import RestoreResult, rehearse, restore
+from config.recovery.restore import RestoreResult, rehearse, restore
 
 # Explains the effect of `provisioning.services.stale_database.mark_stale` to the operator.
 STALE_DATABASE_NOTICE = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.spec import DesiredSize, TaskState
+from provisioning.domain.spec import DesiredSize, TaskState
 
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0

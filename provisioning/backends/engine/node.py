@@ -11,7 +11,7 @@ from http import HTTPStatus
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
-from provisioning.spec import BackupRef, DesiredData, TaskState
+from provisioning.domain.spec import BackupRef, DesiredData, TaskState
 
 # A node responds within milliseconds, even under load.
 TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)

@@ -26,7 +26,7 @@ from urllib3.exceptions import HTTPError, SSLError
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning.backends.engine.bucket import MAX_REMOVALS, Version
 from provisioning.backends.engine.names import parse_id
-from provisioning.spec import BackupRef
+from provisioning.domain.spec import BackupRef
 
 # minio is slow to load and most processes never need it, so it is imported lazily.
 # ruff: noqa: PLC0415

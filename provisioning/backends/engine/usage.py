@@ -8,7 +8,7 @@ from typing import Any
 
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.node import TIMEOUTS
-from provisioning.spec import ObservedUsage
+from provisioning.domain.spec import ObservedUsage
 
 # Far beyond any real count, and 10,000 such hours still fit the database's integers.
 _MAX_NUMBER = 2**48

@@ -39,7 +39,7 @@ from provisioning.backends.kubernetes.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.spec import DesiredCluster
+from provisioning.domain.spec import DesiredCluster
 
 logger = logging.getLogger(__name__)
 

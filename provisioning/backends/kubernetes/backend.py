@@ -10,7 +10,6 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning import layouts
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
@@ -62,7 +61,15 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, ObservedUsage
+from provisioning.domain import layouts
+from provisioning.domain.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredRelease,
+    Lifecycle,
+    ObservedCluster,
+    ObservedUsage,
+)
 
 
 class KubernetesBackend:

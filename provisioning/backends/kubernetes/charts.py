@@ -36,7 +36,7 @@ from provisioning.backends.kubernetes.kinds import (
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
+from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 HELM_SECONDS = 20.0
 # A region has a handful of sizes and releases, each with a few timelines. One cache entry takes about 20 kB.

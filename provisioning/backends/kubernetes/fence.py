@@ -32,8 +32,8 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
 )
 from provisioning.backends.kubernetes.system import ensure_config_map
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Fenced
-from provisioning.spec import DesiredCluster
 
 # Writes to a namespace can conflict: occasionally with Kubernetes' controllers, rarely with another reconciliation.
 ATTEMPTS = 4

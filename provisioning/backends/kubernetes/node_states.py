@@ -11,7 +11,7 @@ from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.node_client import PodProxyClient
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.spec import DesiredCluster, TaskState
+from provisioning.domain.spec import DesiredCluster, TaskState
 
 _NOT_SERVING = frozenset({NodeStatus.NO_RESPONSE, NodeStatus.STARTING, NodeStatus.LOG_UNAVAILABLE})
 _NO_REPORT = NodeReport(NodeStatus.NO_RESPONSE)

@@ -21,7 +21,15 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, ReleaseState, TaskState
+from provisioning.domain.spec import (
+    DesiredCluster,
+    Endpoint,
+    NodeExit,
+    ObservedCluster,
+    ObservedNode,
+    ReleaseState,
+    TaskState,
+)
 
 # On some networks the API server cannot reach pods. A pod that has been ready this long counts as healthy anyway.
 TRUST_READINESS_SECONDS = 30.0

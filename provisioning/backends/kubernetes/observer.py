@@ -51,7 +51,7 @@ from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
-from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 # A cluster that fails to start is observed every second. Its drift check takes a dozen requests, so it runs less often
 # and backs off: when a machine fails, all engines on it are late at once.

@@ -13,7 +13,7 @@ from typing import Any
 from provisioning.backends.engine.node import explain_exit, restore_from
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, TIMELINE
-from provisioning.spec import DesiredData
+from provisioning.domain.spec import DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.

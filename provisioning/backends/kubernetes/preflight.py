@@ -13,7 +13,7 @@ from provisioning.backends.kubernetes.kinds import kinds_in
 from provisioning.backends.kubernetes.names import SYSTEM
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.values import RETIRED_INGRESS, uses_retired_ingress
-from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 _SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
 _SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.2.0"), _SIZE, "", "")

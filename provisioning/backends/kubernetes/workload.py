@@ -23,7 +23,7 @@ from provisioning.backends.kubernetes.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.pods import Pod
-from provisioning.spec import DesiredCluster, DesiredData
+from provisioning.domain.spec import DesiredCluster, DesiredData
 
 _MEBIBYTE = Decimal(2**20)
 _MILLICORE = Decimal("0.001")

@@ -29,8 +29,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
-from provisioning.errors import RegionUnreachable, ReleaseUnavailable
-from provisioning.spec import (
+from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredRelease,
@@ -39,6 +38,7 @@ from provisioning.spec import (
     ReleaseState,
     TaskState,
 )
+from provisioning.errors import RegionUnreachable, ReleaseUnavailable
 
 
 class LocalBackend:

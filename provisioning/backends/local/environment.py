@@ -9,7 +9,7 @@ from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
-from provisioning.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_limits, has_view
+from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_limits, has_view
 
 VIEW_MEMORY_MIB = 64
 

@@ -25,8 +25,8 @@ from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import ProcessId, find_all_holders
 from provisioning.backends.local.record import is_unmanaged
+from provisioning.domain.spec import STOP_GRACE_SECONDS
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import STOP_GRACE_SECONDS
 
 
 @dataclass(frozen=True, slots=True)

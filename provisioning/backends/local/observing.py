@@ -22,7 +22,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.status import find_report
-from provisioning.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
+from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
 
 DATA_MISSING = (
     "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "

@@ -12,8 +12,8 @@ from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, PortBlock
 from provisioning.backends.local.process import ProcessId, find_holders, read_boot_id
+from provisioning.domain.spec import DesiredData, is_managed
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import DesiredData, is_managed
 
 
 @dataclass(frozen=True, slots=True)

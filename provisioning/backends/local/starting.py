@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 from common.errors import Permanent, Temporary
-from provisioning import layouts
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.local import capacity
@@ -28,8 +27,9 @@ from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
+from provisioning.domain import layouts
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Fenced, RegionUnreachable
-from provisioning.spec import DesiredCluster
 
 LAUNCHER = Path(__file__).with_name("launch.py")
 # An exiting process releases its locks a few milliseconds later.

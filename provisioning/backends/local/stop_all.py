@@ -17,8 +17,8 @@ from pathlib import Path
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import find_running, is_unmanaged
+from provisioning.domain.spec import STOP_GRACE_SECONDS
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import STOP_GRACE_SECONDS
 
 KILL_WAIT_SECONDS = 5.0
 

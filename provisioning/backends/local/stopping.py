@@ -12,8 +12,8 @@ from provisioning.backends.local.files import open_lock, remove
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId, find_holders
 from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.domain.spec import STOP_GRACE_SECONDS
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import STOP_GRACE_SECONDS
 
 # A killed process is gone within milliseconds unless the disk hangs.
 KILL_WAIT_SECONDS = 5.0

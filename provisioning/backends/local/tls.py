@@ -9,7 +9,7 @@ from common.errors import Permanent
 from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair, is_reusable, load_authority
 from provisioning.backends.local.files import write_atomically
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.spec import DesiredCluster
+from provisioning.domain.spec import DesiredCluster
 
 
 @dataclass(frozen=True, slots=True)

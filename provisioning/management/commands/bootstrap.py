@@ -14,7 +14,7 @@ from billing.models import Plan
 from billing.plans import STARTING_PLANS
 from provisioning import trust
 from provisioning.backends.local.layout import create_region
-from provisioning.catalogue import (
+from provisioning.domain.catalogue import (
     CHANNELS,
     DEFAULT_REGION,
     INVALID_DOMAIN_MESSAGE,
@@ -24,11 +24,11 @@ from provisioning.catalogue import (
     RegionEntry,
     is_domain,
 )
+from provisioning.domain.placement import KUBERNETES_CAP
+from provisioning.domain.spec import MANAGED_RELEASES
 from provisioning.models import Channel, Region, Release, Size
-from provisioning.periodic import publish_keys
-from provisioning.placement import KUBERNETES_CAP
+from provisioning.reconciler.periodic import publish_keys
 from provisioning.services.starting_prices import publish_starting_prices
-from provisioning.spec import MANAGED_RELEASES
 from tenants import services as tenancy
 
 logger = logging.getLogger(__name__)

@@ -7,9 +7,10 @@ from typing import Any, Protocol, runtime_checkable
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from common.errors import ControlPlaneError
-from provisioning import periodic, selectors
+from provisioning import selectors
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.kubernetes.chart_errors import ChartRefused
+from provisioning.reconciler import periodic
 
 # Helm runs once, and a dozen requests follow.
 _TIMEOUT_SECONDS = 30.0

@@ -15,7 +15,7 @@ from django.db import close_old_connections, connection
 
 from billing.services import arrears, backup_storage, collection, folding, invoice_mails, invoices, receivables
 from common import pulse
-from provisioning.periodic import (
+from provisioning.reconciler.periodic import (
     DuePoller,
     clean_up_regions,
     clean_up_store,

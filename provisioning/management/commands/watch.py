@@ -11,7 +11,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 
 from common import pulse
-from provisioning import watcher
+from provisioning.reconciler import watcher
 from provisioning.selectors import regions
 
 

@@ -14,8 +14,8 @@ from queue import Queue
 from urllib.parse import parse_qsl, urlencode
 
 from billing.providers.stripe import API_VERSION
-from embedded.scratch import free_port
 from engine.tests.go_tools import build_go_tool
+from tools.scratch import free_port
 
 HOST = "127.0.0.1"
 SECRET_KEY, WEBHOOK_SECRET = "sk_test_flowplane", "whsec_flowplane"

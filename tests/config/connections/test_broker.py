@@ -13,7 +13,7 @@ from config.connections.broker import read_broker_url
 from embedded.home import locate
 from embedded.http_client import wait_for
 from embedded.programs import REDIS, provide_program
-from embedded.scratch import free_port
+from tools.scratch import free_port
 
 
 def connect(url):

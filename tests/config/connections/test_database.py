@@ -11,10 +11,10 @@ from django.db.utils import ConnectionHandler
 
 from config.archive import InstallationBackupError
 from config.connections.database import read_database_url, to_libpq
-from config.database_server import database_server
-from config.postgres_tools import find_tools
-from embedded.scratch import free_port
+from config.recovery.database_server import database_server
+from config.recovery.postgres_tools import find_tools
 from tests.config.postgres import PROGRAMS
+from tools.scratch import free_port
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from embedded.http_client import wait_for
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
-from provisioning.spec import Lifecycle
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.architecture.conftest import fingerprint_rows

@@ -15,7 +15,7 @@ from drf_spectacular.generators import SchemaGenerator
 from rest_framework.test import APIClient
 
 from common.errors import Temporary
-from config import metrics
+from config.monitoring import metrics
 from provisioning import selectors, services
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation
 from provisioning.policy import format_instant

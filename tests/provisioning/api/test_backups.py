@@ -14,7 +14,7 @@ from django.test.utils import CaptureQueriesContext
 from rest_framework.test import APIClient
 
 from provisioning import services
-from provisioning.enums import BackupReason, BackupState, OperationState
+from provisioning.domain.enums import BackupReason, BackupState, OperationState
 from provisioning.models import Backup, Cluster, Operation
 from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE

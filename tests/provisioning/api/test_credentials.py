@@ -12,7 +12,8 @@ from django.conf import settings
 from rest_framework.test import APIClient
 
 from billing.plans import FREE
-from provisioning import envfile, services, trust
+from provisioning import services, trust
+from provisioning.domain import envfile
 from provisioning.models import Cluster
 from tenants.models import IdempotencyRecord
 from tests.factories import Person

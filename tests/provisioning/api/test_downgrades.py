@@ -5,7 +5,7 @@ import re
 import pytest
 
 from embedded.setup import CHECKOUT
-from provisioning.catalogue import FORMAT_RELEASES, RELEASES, data_format_of
+from provisioning.domain.catalogue import FORMAT_RELEASES, RELEASES, data_format_of
 from provisioning.models import Release
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import CLUSTERS

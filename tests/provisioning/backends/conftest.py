@@ -24,15 +24,15 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
 
-from embedded.scratch import free_port, reserve_ports, temporary_folder
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
-from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 from tests.engine_releases import CURRENT_RELEASE
+from tools.scratch import free_port, reserve_ports, temporary_folder
 
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 THREE_NODES = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)

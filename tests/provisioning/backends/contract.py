@@ -11,10 +11,10 @@ from uuid import UUID
 
 from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend
+from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.executor import execute
 from provisioning.planner import next_action
-from provisioning.spec import DesiredCluster, ObservedCluster
 
 # For conditions that take a few seconds in an idle region.
 TIMEOUT_SECONDS = 180.0

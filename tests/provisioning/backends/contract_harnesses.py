@@ -13,7 +13,7 @@ from django.conf import settings
 from embedded.engine import provide_engine
 from embedded.home import locate
 from provisioning.backends.local import LocalBackend
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
 from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import converge, with_retries

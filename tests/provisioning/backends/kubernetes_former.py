@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from provisioning.spec import DesiredCluster
-from testbed.simulated import SCHEDULING
+from provisioning.domain.spec import DesiredCluster
 from tests.kubernetes import Namespace, eventually
+from tools.testbed.simulated import SCHEDULING
 
 # Larger than the new engine's claim, and than its LimitRange allows.
 CLAIM_GIB = 3

@@ -16,16 +16,16 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.names import FENCING_TOKEN
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
+from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.planner import Action, Wait, next_action
-from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
-from testbed.engine_image import REPOSITORY
-from testbed.simulated import SCHEDULING
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.conftest import make_authority, served_store
 from tests.provisioning.backends.contract import await_observed, converge, is_healthy, with_retries
 from tests.provisioning.backends.tokens import Issuer
+from tools.testbed.engine_image import REPOSITORY
+from tools.testbed.simulated import SCHEDULING
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 CHART = CHECKOUT / "charts" / "engine-cluster"

@@ -9,7 +9,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster, Lifecycle
+from provisioning.domain.spec import DesiredCluster, Lifecycle
 from tests.provisioning.backends.kubernetes_harness import FIRST, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")

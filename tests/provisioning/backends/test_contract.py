@@ -20,9 +20,9 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import RestorePoint
 from provisioning.backends.engine.cleanup import StoreFolder
 from provisioning.backends.engine.node import DAMAGE_MESSAGE
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
 from tests.e2e.clusters import mark_time
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.conftest import SMALL, local_region

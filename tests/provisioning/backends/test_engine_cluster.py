@@ -4,7 +4,7 @@ import pytest
 
 from provisioning.backends.engine.cluster import choose_message, is_majority_damaged, least_advanced
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.spec import DesiredSize, TaskState
+from provisioning.domain.spec import DesiredSize, TaskState
 
 SINGLE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=1, heap_mib=1, disk_mib=1)
 FIVE_NODES = DesiredSize(nodes=5, partitions=3, replication_factor=3, memory_mib=1, heap_mib=1, disk_mib=1)

@@ -10,8 +10,8 @@ import pytest
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Fenced
-from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
 from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, make_settings

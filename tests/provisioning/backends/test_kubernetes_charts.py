@@ -21,9 +21,9 @@ from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Region
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from tests.provisioning.backends.kubernetes_harness import IMAGE, NEXT, REPLICATED, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")

@@ -10,8 +10,8 @@ import pytest
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes import reservation
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.domain.spec import DesiredCluster, DesiredData
 from provisioning.errors import NoCapacity, ReleaseUnavailable
-from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_observed, with_retries
 from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, client, new_cluster, reconcile_fully

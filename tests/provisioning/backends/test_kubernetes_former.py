@@ -14,8 +14,8 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import DesiredCluster, Endpoint
 from provisioning.errors import Fenced
-from provisioning.spec import DesiredCluster, Endpoint
 from tests.engine_releases import CURRENT_RELEASE
 from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.contract import with_retries

@@ -11,7 +11,7 @@ import pytest
 from common.errors import Permanent
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster, Lifecycle
+from provisioning.domain.spec import DesiredCluster, Lifecycle
 from tests.provisioning.backends.kubernetes_harness import CHART, FIRST, SMALL
 
 # A fake Helm that prints the chart's rendered.yaml.

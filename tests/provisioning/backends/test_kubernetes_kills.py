@@ -16,7 +16,7 @@ from django.db import connection
 from pytest_django.plugin import DjangoDbBlocker
 
 from provisioning import planner, services
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Cluster, Operation
 from provisioning.services import reconcile_results as recording
 from tests.engine_releases import LATER_RELEASE

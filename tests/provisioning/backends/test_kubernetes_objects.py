@@ -16,9 +16,9 @@ from provisioning.backends.kubernetes.kinds import INGRESS
 from provisioning.backends.kubernetes.observation import OBSERVE_REQUESTS
 from provisioning.backends.kubernetes.observer import UNRECORDED_DATA_DRIFT
 from provisioning.backends.kubernetes.watch import KubernetesWatch
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import DesiredCluster
 from provisioning.planner import RepairDrift, Wait, next_action
-from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.kubernetes_edits import EDITS

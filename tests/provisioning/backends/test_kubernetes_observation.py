@@ -15,7 +15,8 @@ from provisioning.backends.kubernetes.node_states import NodeState, query_nodes
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod, format_message
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, TaskState
 from provisioning.planner import (
     DiscardPrevious,
     PrepareRelease,
@@ -27,7 +28,6 @@ from provisioning.planner import (
     Wait,
     next_action,
 )
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, TaskState
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
 from tests.provisioning.backends.kubernetes_harness import NEXT
 from tests.provisioning.backends.kubernetes_objects import (

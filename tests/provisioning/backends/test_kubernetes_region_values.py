@@ -16,8 +16,8 @@ from common.errors import Permanent
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.names import SYSTEM
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import DesiredCluster, DesiredRelease
 from provisioning.models import Region
-from provisioning.spec import DesiredCluster, DesiredRelease
 from tests.charts.cases import ARBITRARY_USER, ROUTE, merged
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import with_retries

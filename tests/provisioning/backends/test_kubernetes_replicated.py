@@ -11,8 +11,8 @@ import pytest
 
 from common.errors import Permanent
 from provisioning import executor, planner
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, DesiredRelease
 from provisioning.planner import RepairDrift, RetireNodes, StartEngine, StopEngine
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, DesiredRelease
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully, suspend

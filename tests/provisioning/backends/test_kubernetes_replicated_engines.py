@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from provisioning.domain.spec import DesiredCluster, DesiredData
 from provisioning.planner import StopEngine
-from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, converge, with_retries
 from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, new_cluster, reconcile_fully, suspend

@@ -12,9 +12,9 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.enums import StepKind
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import DesiredCluster, ObservedCluster, TaskState
 from provisioning.planner import RetireNodes, StartEngine, Wait, next_action
-from provisioning.spec import DesiredCluster, ObservedCluster, TaskState
 from tests.provisioning.backends import kubernetes_objects as single
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
 

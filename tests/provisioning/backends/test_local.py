@@ -27,8 +27,8 @@ from provisioning.backends.local.process import ProcessId, find_holders, process
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.backends.local.tls import KeyPairFiles
+from provisioning.domain.spec import ReleaseState
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable, ReleaseUnavailable
-from provisioning.spec import ReleaseState
 from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.backends.conftest import SMALL, ignores_termination, wait_until
 from tests.provisioning.backends.contract import await_change, await_observed, follow

@@ -15,8 +15,8 @@ from common.errors import Permanent, Temporary
 from common.linux import signal_pidfd
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local.record import find_running
+from provisioning.domain.spec import STOP_GRACE_SECONDS, BackupRef, DesiredData
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import STOP_GRACE_SECONDS, BackupRef, DesiredData
 
 pytestmark = pytest.mark.faults
 

@@ -16,7 +16,7 @@ from provisioning.backends.local import status
 from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.files import write_atomically
 from provisioning.backends.local.tls import KeyPairFiles, names_in_certificate
-from provisioning.spec import BackupRef, DesiredData, TaskState
+from provisioning.domain.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
 from tests.engine_releases import CURRENT_RELEASE
 from tests.provisioning.backends.conftest import LocalHarness

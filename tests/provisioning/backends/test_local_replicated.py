@@ -19,9 +19,9 @@ from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_holders
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stop_all import stop_all
+from provisioning.domain.spec import BackupRef, DesiredData, DesiredRelease
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable
 from provisioning.planner import StopEngine, next_action
-from provisioning.spec import BackupRef, DesiredData, DesiredRelease
 from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import SMALL, THREE_NODES, wait_until

@@ -10,9 +10,9 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stopping import kill_node
+from provisioning.domain.spec import BackupRef, DesiredData, TaskState
 from provisioning.errors import RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
-from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.provisioning.backends.conftest import THREE_NODES, local_region, wait_until
 from tests.provisioning.backends.contract import converge
 from tests.provisioning.backends.contract_harnesses import (

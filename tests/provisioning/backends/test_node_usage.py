@@ -8,7 +8,7 @@ import pytest
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local.client import MAX_RESPONSE_BYTES
-from provisioning.spec import ObservedUsage
+from provisioning.domain.spec import ObservedUsage
 
 STARTED = {"instances_started": [[490_000, 3]]}
 

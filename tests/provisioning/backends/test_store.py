@@ -15,7 +15,7 @@ from common.errors import Permanent, Temporary
 from provisioning.backends.engine import store
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from provisioning.backends.local import LocalBackend
-from provisioning.spec import BackupRef
+from provisioning.domain.spec import BackupRef
 from tests.provisioning.backends.conftest import LocalHarness, free_port
 
 

@@ -13,7 +13,7 @@ from common.errors import Permanent
 from provisioning.backends.engine.cleanup import StoreFolder
 from provisioning.backends.engine.expiry import ExpiryRules
 from provisioning.backends.engine.store import BackupStore, StoreClient
-from provisioning.spec import BackupRef
+from provisioning.domain.spec import BackupRef
 from tests.provisioning.fake_bucket import write_point
 from tests.provisioning.versioned_store import VersionedStore, versioned_store
 

@@ -3,9 +3,9 @@
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from provisioning.enums import FormerState, OperationKind, PauseReason
-from provisioning.situation import Deletion, FormerEngineStatus, RegionStatus, Rollout, Situation
-from provisioning.spec import Lifecycle
+from provisioning.domain.enums import FormerState, OperationKind, PauseReason
+from provisioning.domain.situation import Deletion, FormerEngineStatus, RegionStatus, Rollout, Situation
+from provisioning.domain.spec import Lifecycle
 
 NOW = datetime(2030, 1, 2, 3, 4, tzinfo=UTC)
 MAINTENANCE = RegionStatus("North", maintenance_since=NOW, maintenance_note="Until noon.")

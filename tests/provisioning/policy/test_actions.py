@@ -6,11 +6,9 @@ from uuid import uuid4
 
 import pytest
 
-from provisioning.enums import StepKind
-from provisioning.planner import PrepareRelease, RepairDrift, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
-from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
-from provisioning.situation import Attempts, RegionStatus
-from provisioning.spec import (
+from provisioning.domain.enums import StepKind
+from provisioning.domain.situation import Attempts, RegionStatus
+from provisioning.domain.spec import (
     DesiredCluster,
     DesiredRelease,
     DesiredSize,
@@ -20,6 +18,8 @@ from provisioning.spec import (
     ReleaseState,
     TaskState,
 )
+from provisioning.planner import PrepareRelease, RepairDrift, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
+from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
 from tests.provisioning.policy.situations import NOW, SITUATIONS, code_of, healthy
 
 DESIRED = DesiredCluster(

@@ -2,9 +2,9 @@
 
 import pytest
 
-from provisioning.enums import BackupState
+from provisioning.domain.enums import BackupState
+from provisioning.domain.situation import BackupSituation
 from provisioning.policy import BackupUse, backup_refusal, is_backup_use_relevant
-from provisioning.situation import BackupSituation
 from tests.provisioning.policy.situations import MAINTENANCE, code_of
 
 UNUSABLE, BUSY = "backup_not_usable", "change_under_way"

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from provisioning.enums import FormerState, OperationKind
+from provisioning.domain.enums import FormerState, OperationKind
+from provisioning.domain.situation import Rollout
 from provisioning.policy import Change, change_refusal, is_change_relevant, permission_for_change
-from provisioning.situation import Rollout
 from tenants.roles import Permission
 from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, STOPPED, code_of, healthy
 

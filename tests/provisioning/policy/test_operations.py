@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from provisioning.enums import OperationKind as Kind
-from provisioning.enums import OperationState, PauseReason, StepKind
+from provisioning.domain.enums import OperationKind as Kind
+from provisioning.domain.enums import OperationState, PauseReason, StepKind
+from provisioning.domain.situation import OperationSituation, Rollout
 from provisioning.policy import Control, control_refusal, is_control_relevant, permission_for_control
-from provisioning.situation import OperationSituation, Rollout
 from tenants.roles import Permission
 from tests.provisioning.policy.situations import SITUATIONS, code_of, healthy
 

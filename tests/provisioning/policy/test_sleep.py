@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from provisioning.enums import SleepReason, Stage
+from provisioning.domain.enums import SleepReason, Stage
 from provisioning.policy.sleep import Sleep, choose_sleep, needs_confirmation
 
 

@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 import pytest
 
 from provisioning import policy
-from provisioning.enums import PauseReason
-from provisioning.situation import Deletion, RegionStatus, Situation
-from provisioning.spec import Lifecycle
+from provisioning.domain.enums import PauseReason
+from provisioning.domain.situation import Deletion, RegionStatus, Situation
+from provisioning.domain.spec import Lifecycle
 
 
 @pytest.mark.parametrize(

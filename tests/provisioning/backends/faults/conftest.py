@@ -10,8 +10,8 @@ from django.db import connection
 from pytest_django.plugin import DjangoDbBlocker
 
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import DesiredCluster
 from provisioning.models import Cluster
-from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults.customers import SLUG, Customers
 from tests.provisioning.backends.faults.proxy import proxied, write_proxy_kubeconfig

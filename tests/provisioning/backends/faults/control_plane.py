@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from embedded.home import locate
-from testbed import build, control, simulated
-from testbed.plane import DEFAULT_NAME, Plane, load_plane, provide
+from tools.testbed import build, control, simulated
+from tools.testbed.plane import DEFAULT_NAME, Plane, load_plane, provide
 
 API_SERVER = "kube-apiserver"
 

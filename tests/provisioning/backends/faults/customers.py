@@ -14,10 +14,10 @@ from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import DesiredCluster
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.models import Region as RegionRow
 from provisioning.services import ReconcileResult
-from provisioning.spec import DesiredCluster
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_person
 from tests.provisioning.backends.contract import with_retries

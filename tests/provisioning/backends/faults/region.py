@@ -11,8 +11,8 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import DISRUPTION_BUDGET, INGRESS, OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.planner import next_action
-from provisioning.spec import DesiredCluster, ObservedCluster
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.contract import await_observed, is_healthy, with_retries
 from tests.provisioning.backends.faults.proxy import Proxy

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from provisioning import planner
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
 from provisioning.planner import next_action
-from provisioning.spec import Lifecycle
 from tenants.models import AuditEvent
 from tests.kubernetes import Namespace, eventually
 from tests.provisioning.backends.faults.customers import PAUSE_SECONDS, Customer, Customers, desired_of, reconciliations

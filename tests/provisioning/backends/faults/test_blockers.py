@@ -20,11 +20,11 @@ from provisioning import planner, services
 from provisioning.backends.kubernetes import api as api_module
 from provisioning.backends.kubernetes import fence, system
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.enums import OperationState, StepKind
+from provisioning.domain.enums import OperationState, StepKind
+from provisioning.domain.spec import DesiredCluster
+from provisioning.domain.verdicts import Verdict
 from provisioning.errors import Fenced
 from provisioning.models import Cluster
-from provisioning.spec import DesiredCluster
-from provisioning.verdicts import Verdict
 from tests.kubernetes import eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
 from tests.provisioning.backends.faults.customers import SLUG, Customers, desired_of, reconciliations, register_backend

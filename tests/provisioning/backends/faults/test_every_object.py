@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
+from provisioning.domain.spec import DesiredCluster
 from provisioning.planner import RepairDrift, next_action
-from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_observed, with_retries
 from tests.provisioning.backends.faults.region import DirectRegion

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from provisioning import planner, services
-from provisioning.enums import OperationState
+from provisioning.domain.enums import OperationState
 from provisioning.models import Operation
 from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, reconciliations
 from tests.provisioning.backends.faults.scenarios import (

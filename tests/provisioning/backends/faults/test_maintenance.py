@@ -6,10 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from provisioning import periodic, services
-from provisioning.enums import OperationState, Phase
+from provisioning import services
+from provisioning.domain.enums import OperationState, Phase
 from provisioning.errors import InvalidSpec
 from provisioning.models import Region as RegionRow
+from provisioning.reconciler import periodic
 from provisioning.services import regions
 from tenants.actor import SYSTEM
 from tests.provisioning.backends.faults.customers import SLUG, Customers, desired_of

@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 from django.db.models.functions import Now
 
-from provisioning import periodic, services
 from provisioning import selectors as read
-from provisioning.enums import OperationState, OrphanState, PauseReason
+from provisioning import services
+from provisioning.domain.enums import OperationState, OrphanState, PauseReason
 from provisioning.models import Cluster, Installation, Operation, OperationStep, Orphan
 from provisioning.models import Region as RegionRow
+from provisioning.reconciler import periodic
 from provisioning.services import orphans, stale_database
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import Audience, AuditEvent, Organization

@@ -16,7 +16,7 @@ from provisioning import reconciler, services
 from provisioning import selectors as read
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
-from provisioning.enums import OPEN_STATES, OperationState
+from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Operation
 from provisioning.reconciler.delays import MAX_BACKOFF_SECONDS

@@ -11,9 +11,9 @@ import urllib3
 from common.errors import Temporary
 from provisioning.backends.kubernetes import api as api_module
 from provisioning.backends.kubernetes.pods import Pod
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import RegionUnreachable
 from provisioning.planner import next_action
-from provisioning.spec import DesiredCluster
 from tests.kubernetes import eventually
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.faults.proxy import (

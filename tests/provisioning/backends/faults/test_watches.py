@@ -16,9 +16,9 @@ from common.errors import Temporary
 from provisioning.backends.kubernetes import api as api_module
 from provisioning.backends.kubernetes.kinds import CONFIG_MAP, SERVICE
 from provisioning.backends.kubernetes.watch import KubernetesWatch
+from provisioning.domain.spec import DesiredCluster, Lifecycle
 from provisioning.executor import execute
 from provisioning.planner import FinishDeletion, next_action
-from provisioning.spec import DesiredCluster, Lifecycle
 from tests.kubernetes import eventually
 from tests.provisioning.backends.faults import control_plane
 from tests.provisioning.backends.faults.proxy import Event, ProxiedRequest, mute, transform_events

@@ -1,0 +1,1 @@
+"""Checks that run when a process starts and when the database migrates."""

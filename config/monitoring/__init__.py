@@ -1,0 +1,1 @@
+"""The endpoints that monitor an installation: health and metrics."""

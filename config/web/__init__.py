@@ -1,0 +1,1 @@
+"""What all requests pass through: middleware, parsing, error responses, OpenAPI and the operator site."""

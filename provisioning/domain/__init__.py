@@ -1,0 +1,1 @@
+"""The values and rules that all layers share: states, releases, sizes and placement. Pure."""

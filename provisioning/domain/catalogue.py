@@ -1,0 +1,152 @@
+"""The initial releases, channels, sizes and region of an installation, and their limits. Pure.
+
+`manage.py bootstrap` inserts them. After that, operators edit the rows.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from provisioning.domain.spec import version_order
+
+# The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
+# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
+# engine's own rules.
+SIZE_RANGES = {
+    "nodes": (1, 99),
+    "partitions": (1, 1000),
+    "replication_factor": (1, 99),
+    "memory_mib": (256, 4 * 2**20),
+    "disk_mib": (128, 32 * 2**20),
+}
+VERSION = re.compile(r"((0|[1-9][0-9]*)\.){2}(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?")
+DNS_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+INVALID_DOMAIN_MESSAGE = (
+    "Give a DNS name in lower case, such as engines.example.com, without scheme, port, path or wildcard."
+)
+
+
+def is_domain(text: str) -> bool:
+    """Return whether this name can have subdomains for clusters. An IP address cannot."""
+    labels = text.split(".")
+    return all(DNS_LABEL.fullmatch(label) for label in labels) and not labels[-1].isdigit()
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseEntry:
+    """An engine release, the earlier releases whose data it can read, and those that can read its data."""
+
+    version: str
+    upgrades_from: tuple[str, ...] = ()
+    rolls_from: tuple[str, ...] = ()
+    downgrades_to: tuple[str, ...] = ()
+    is_offered: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class ChannelEntry:
+    """A line of releases a cluster follows."""
+
+    slug: str
+    name: str
+    default_release: str
+    releases: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class SizeEntry:
+    """Resources and layout of a cluster.
+
+    These releases cannot add partitions to an existing cluster, so each size has enough for its peak load.
+    """
+
+    slug: str
+    name: str
+    nodes: int
+    partitions: int
+    replication_factor: int
+    memory_mib: int
+    disk_mib: int
+    heap_mib: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class RegionEntry:
+    """A region. Its clusters are named `<cluster id>.<domain>`. Without `max_clusters`, it has no limit."""
+
+    slug: str
+    name: str
+    backend: str
+    domain: str
+    max_clusters: int | None = None
+
+
+# The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
+DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
+
+# Flowplane brings only the newest release's program. Earlier ones stay known, so that their clusters can be adopted.
+RELEASES = (
+    ReleaseEntry("1.0.0", is_offered=False),
+    ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
+    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
+    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0"), is_offered=False),
+    ReleaseEntry(
+        "1.4.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0"),
+        downgrades_to=("1.3.0",),
+        is_offered=False,
+    ),
+    ReleaseEntry(
+        "1.5.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0"),
+        downgrades_to=("1.3.0", "1.4.0"),
+        is_offered=False,
+    ),
+    ReleaseEntry(
+        "1.6.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
+        downgrades_to=("1.3.0", "1.4.0", "1.5.0"),
+        is_offered=False,
+    ),
+    ReleaseEntry(
+        "1.7.0",
+        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
+        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
+    ),
+)
+CURRENT_RELEASE = RELEASES[-1].version
+# The releases that brought a data format. docs/engine.md has the same list.
+FORMAT_RELEASES = ("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.7.0")
+
+
+def data_format_of(version: str) -> int:
+    """Return the highest known data format that a release can write. A release after this Flowplane may have more."""
+    return sum(version_order(first)[0] <= version_order(version)[0] for first in FORMAT_RELEASES)
+
+
+CHANNELS = (
+    ChannelEntry("stable", "Stable", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
+    ChannelEntry("next", "Next", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
+)
+
+# A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
+# `heap_mib` has no effect. Two sizes keep theirs, because their running nodes' digests contain it.
+SIZES = (
+    SizeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),
+    SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
+    SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
+    SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+    # These two differ only in their nodes, so a resize between them restarts none.
+    SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=640, disk_mib=1024),
+    SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
+)
+
+# Only the former engine used these. The columns may still be written, and the REST field is still sent.
+UNUSED_FIELDS_WARNING = (
+    "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
+    "sha256, main_class and restore_class of releases; the REST field `plan_types[].gateway`."
+)

@@ -1,0 +1,367 @@
+"""The clock process's periodic tasks: poll for due clusters, and keep regions in sync.
+
+Several clock processes may run, because they claim all work in the database.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import timedelta
+from typing import ClassVar, Generic, TypeVar
+from uuid import UUID
+
+from kombu.exceptions import OperationalError
+
+from common.errors import ControlPlaneError, Permanent, Temporary
+from provisioning import executor, reconciler, workqueue
+from provisioning import selectors as read
+from provisioning.backends.base import ClusterBackend
+from provisioning.backends.engine.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
+from provisioning.domain.enums import OrphanKind
+from provisioning.domain.spec import BackupRef
+from provisioning.errors import RegionUnreachable
+from provisioning.models import Backup, Cluster, Orphan, Region
+from provisioning.services import backups, orphans, regions, stale_database, store_cleanup
+from provisioning.sql import is_unavailable
+from tenants import tokens
+
+logger = logging.getLogger(__name__)
+
+Result = TypeVar("Result")
+
+# One tick reads at most this many due rows, so its cost is constant.
+BATCH = 100
+
+# Each message makes a worker process all due clusters. A few occupy every worker, and more would only queue up.
+MAX_NOTIFICATIONS = 8
+
+# The minimum interval between notifications for the same due cluster.
+RENOTIFY_SECONDS = 5.0
+
+# If a cluster is this overdue, its message was lost or no worker is listening. The clock process then reconciles it.
+TAKE_OVER_SECONDS = 15.0
+
+# The time per tick for such reconciliations, which must not starve the other periodic tasks.
+TAKE_OVER_SLICE_SECONDS = 1.0
+
+# How long the clock process waits for a region: for an ordinary call, and for a full inventory.
+REGION_TIMEOUT_SECONDS = 5.0
+INVENTORY_TIMEOUT_SECONDS = 60.0
+
+REMOVALS_PER_PASS = 20
+REMOVAL_TTL = timedelta(minutes=2)
+
+# Higher than any token that claims will reach, so that no reconciliation can act after this removal.
+FINAL_FENCING_TOKEN = 2**62
+
+CLEANUPS_PER_PASS = 200
+# An engine gives up an upload long before this.
+LONGEST_UPLOAD = timedelta(days=1)
+
+BACKUPS_OF_ADOPTABLE = (
+    "The backups are kept, because this cluster was also found in the region {}, where it can still be adopted. Adopt "
+    "or delete that orphan. This entry then closes automatically."
+)
+
+
+class DuePoller:
+    """Notifies workers of due clusters. It remembers recent notifications to avoid flooding the broker."""
+
+    def __init__(self) -> None:
+        self._notified_at: dict[UUID, float] = {}
+
+    def poll(self, *, now: float) -> int:
+        """Poll once and return the number of due rows. `now` is monotonic seconds. One statement when idle.
+
+        If a cluster is long overdue or the broker is down, reconcile in this process, in fair order.
+        """
+        with reconciler.tracking_outage():
+            due = read.due_clusters(BATCH)
+        self._notified_at = {pk: at for pk, at in self._notified_at.items() if now - at < RENOTIFY_SECONDS}
+        is_notified = self._notify([pk for pk, overdue_seconds in due if overdue_seconds <= TAKE_OVER_SECONDS], now)
+        if not is_notified or (due and due[0][1] > TAKE_OVER_SECONDS):
+            reconciler.process_due(seconds=TAKE_OVER_SLICE_SECONDS)
+        return len(due)
+
+    def _notify(self, cluster_ids: list[UUID], now: float) -> bool:
+        """Notify workers of clusters without a recent notification. Return False if the broker is unreachable."""
+        unnotified = [cluster_id for cluster_id in cluster_ids if cluster_id not in self._notified_at]
+        try:
+            for cluster_id in unnotified[:MAX_NOTIFICATIONS]:
+                workqueue.notify(cluster_id)
+        except OperationalError:
+            logger.warning("broker unreachable; reconciling in the clock process")
+            return False
+        self._notified_at |= dict.fromkeys(unnotified, now)
+        return True
+
+
+def sync_region_records() -> None:
+    """Sync the database sequence number with every region, and detect a stale database or an unreachable region.
+
+    Nothing is written to the regions while the installation is idle.
+
+    Clock processes and workers run this first, because a stale database must not cause any action.
+    """
+    sequences = {}
+    for region, response in call_regions(read.regions(), lambda backend: backend.read_region_record()):
+        if isinstance(response, Exception):
+            _record_unreachable(region, response)
+            continue
+        with _error_boundary(region, "could not compare the record of region %s"):
+            regions.record_reachable(region)
+            if stale_database.detect_stale(region, response):
+                logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
+            sequences[region.slug] = response.get("beat")
+            regions.record_releases(region, executor.backend_of(region.slug, region.backend).installed_releases())
+    sequence = stale_database.advance_sequence()
+    # Never overwrite a record we could not read: it may be the only proof that this database is stale.
+    behind = [region for region in _writable_regions() if sequences.get(region.slug, sequence) != sequence]
+    record = stale_database.build_region_record(sequence, [region.slug for region in behind]) if behind else {}
+    for region, error in call_regions(behind, lambda backend: backend.write_region_record(record)):
+        _log_if_error(region, error, "could not write the record of region %s: %s")
+
+
+def clean_up_regions() -> None:
+    """Delete the backups and orphans that are due for removal, unless the database is stale.
+
+    Deletions run one at a time, so that a region with a temporary error can be skipped for the rest of the pass.
+    Otherwise the clock process would wait for each of its deletions.
+    """
+    if stale_database.is_stale():
+        return
+    skipped = _unwritable_slugs()
+    for _ in range(REMOVALS_PER_PASS):
+        for backup in (due := backups.due_removals(1, excluded_regions=skipped)):
+            _remove_backup(backup, skipped)
+        if not due:
+            break
+    for _ in range(REMOVALS_PER_PASS):
+        for orphan in (claimed := orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=skipped)):
+            _remove_orphan(orphan, skipped)
+        if not claimed:
+            break
+
+
+def _remove_backup(backup: Backup, skipped: set[str]) -> None:
+    """Try once to delete a backup. If it is not gone, the orphan list retries and shows any error."""
+    ref = read.ref_of(backup)
+    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.delete_backup(ref), skipped)
+    if is_gone:
+        backups.record_removed(backup)
+    else:
+        orphans.queue_backup_removal(backup, error_message)
+
+
+def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
+    has_former_engine = orphan.kind == OrphanKind.CLUSTER and orphans.has_former_engine(orphan)
+    has_unknown_backups = orphans.has_unknown_backups(orphan)
+    if has_unknown_backups and (slug := orphans.region_of_adoptable(orphan)):
+        orphans.record_removal_failure(orphan, BACKUPS_OF_ADOPTABLE.format(slug))
+        return
+
+    def remove(backend: ClusterBackend) -> bool:
+        if orphan.kind == OrphanKind.BACKUP:
+            return backend.delete_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
+        if has_former_engine and not backend.former.stop(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
+            return False
+        # The engine goes first, because it may still be writing its archive.
+        if not backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
+            return False
+        return not has_unknown_backups or StoreFolder(backend.bucket(), orphan.cluster_id).delete_all()
+
+    is_gone, error_message = _try_remove(orphan.region, remove, skipped)
+    if error_message:
+        orphans.record_removal_failure(orphan, error_message)
+    elif not is_gone:
+        orphans.record_removal_progress(orphan)
+    else:
+        orphans.record_removed(orphan)
+
+
+def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skipped: set[str]) -> tuple[bool, str]:
+    """Run `remove` and return (is gone, error message). After a temporary error, add the region to `skipped`."""
+    try:
+        return remove(executor.backend_of(region.slug, region.backend)), ""
+    except ControlPlaneError as error:
+        logger.warning("deletion failed in region %s: %s (%s)", region.slug, error.code, error.internal)
+        if isinstance(error, Temporary):
+            skipped.add(region.slug)
+        return False, error.message
+    except Exception:  # error boundary: one failed deletion must not block the others
+        logger.exception("deletion failed in region %s", region.slug)
+        return False, "An unexpected error occurred. See the clock process's log."
+
+
+def clean_up_store() -> None:
+    """Delete expired restore points and unused segments of the due clusters, unless the database is stale.
+
+    This may take minutes, so the clock process runs it in a thread. A region whose store fails is skipped for the rest
+    of the pass.
+    """
+    failed: set[str] = set()
+    for _ in range(CLEANUPS_PER_PASS):
+        if stale_database.is_stale():
+            return
+        row = store_cleanup.claim_due(excluded_regions=failed | _unwritable_slugs())
+        if row is None:
+            return
+        try:
+            _clean_up_folder(row)
+        except ControlPlaneError as error:
+            logger.warning("store cleanup failed for cluster %s: %s (%s)", row.pk, error.message, error.internal)
+            store_cleanup.record_failure(row, error.message, is_temporary=isinstance(error, Temporary))
+            if isinstance(error, Temporary):
+                failed.add(row.region_id)
+        except Exception as error:  # error boundary: one cluster must not block the others
+            if is_unavailable(error):
+                raise
+            logger.exception("store cleanup failed for cluster %s", row.pk)
+            store_cleanup.record_failure(row, _message_of(error), is_temporary=False)
+
+
+def _clean_up_folder(row: Cluster) -> None:
+    inputs = store_cleanup.load_input(row)
+    backend = executor.backend_of(row.region_id, row.region.backend)
+    try:
+        folder = StoreFolder(backend.bucket(), row.pk)
+    except Permanent:  # the region has no store
+        if inputs.may_have_stored:
+            raise
+        store_cleanup.record_result(inputs, store_cleanup.CleanupResult(CleanupPlan(), is_empty=inputs.is_final))
+        return
+    # A purge waits for backups that a copy is still reading.
+    is_last = inputs.is_final and not inputs.has_backups
+    deletes_all = is_last and inputs.is_purged
+    plan = CleanupPlan() if deletes_all else folder.plan_cleanup(inputs.rules, completed=inputs.completed)
+    if (deletes_all or plan.expired) and not store_cleanup.is_still_valid(inputs):
+        store_cleanup.record_outdated(row)
+        return
+    folder.delete(plan.expired)
+    if not deletes_all:
+        folder.abort_uploads(before=None if inputs.is_final else inputs.rules.now - LONGEST_UPLOAD)
+    elif not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
+        plan = CleanupPlan(has_more=True, has_chains=True)
+    result = store_cleanup.CleanupResult(
+        plan,
+        is_empty=is_last and not plan.has_more and (deletes_all or folder.is_empty()),
+        newest_point_at=folder.newest_point_at() if row.deleted_at is not None and plan.has_points else None,
+    )
+    store_cleanup.record_result(inputs, result)
+
+
+def take_inventories() -> None:
+    """Record orphans and missing clusters in the orphan list. This changes nothing in the regions."""
+    for region, response in call_regions(
+        _reachable_regions(), lambda backend: list(backend.inventory()), INVENTORY_TIMEOUT_SECONDS
+    ):
+        if isinstance(response, Exception):
+            _log_if_error(region, response, "could not take the inventory of region %s: %s")
+            continue
+        with _error_boundary(region, "could not record the inventory of region %s"):
+            # A region that is being rebuilt may respond before all of its state is back.
+            if region.maintenance_since is None and (missing := orphans.record_missing(region, response)):
+                logger.error("%s clusters are missing from region %s", missing, region.slug)
+            if new_orphans := orphans.record_found(region, response):
+                logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
+
+
+def publish_keys() -> None:
+    """Copy the public token keys to every region, so that engines never have to request them from Flowplane.
+
+    A region's failure is logged and does not delay the others.
+    """
+    jwks = tokens.engine_keys()
+    # Include regions whose record cannot be read: an engine without the keys rejects every new token.
+    targets = [region for region in read.regions() if region.maintenance_since is None]
+    for region, response in call_regions(targets, lambda backend: backend.publish_keys(jwks)):
+        _log_if_error(region, response, "could not publish token keys to region %s: %s")
+
+
+def _reachable_regions() -> list[Region]:
+    """Return the reachable regions. `sync_region_records` keeps probing the others."""
+    return [region for region in read.regions() if region.unreachable_since is None]
+
+
+def _writable_regions() -> list[Region]:
+    """Return the regions that are reachable and not in maintenance."""
+    return [region for region in _reachable_regions() if region.maintenance_since is None]
+
+
+def _unwritable_slugs() -> set[str]:
+    return {region.slug for region in read.regions() if region.unreachable_since or region.maintenance_since}
+
+
+def call_regions(
+    targets: list[Region], request: Callable[[ClusterBackend], Result], seconds: float = REGION_TIMEOUT_SECONDS
+) -> list[tuple[Region, Result | Exception]]:
+    """Call several regions in parallel, so that none delays the others. A late one counts as unreachable.
+
+    A late call's thread runs until its own timeout. Until then, the same request is not sent to that region again.
+    """
+    calls = {region.slug: _RegionCall(region, request) for region in targets}
+    deadline = time.monotonic() + seconds
+    return [(region, calls[region.slug].result(deadline - time.monotonic())) for region in targets]
+
+
+class _RegionCall(Generic[Result]):
+    """One request to one region, in a daemon thread that never blocks process exit."""
+
+    _in_flight: ClassVar[set[tuple[str, str]]] = set()
+
+    def __init__(self, region: Region, request: Callable[[ClusterBackend], Result]) -> None:
+        self._region, self._request = region, request
+        self._result: Result | Exception = RegionUnreachable("The region is not responding.")
+        self._thread = threading.Thread(target=self._run, name=f"call-{region.slug}", daemon=True)
+        # Keyed by request too: a region that is slow for one request may still respond to another.
+        self._key = region.slug, request.__qualname__
+        if self._key not in self._in_flight:
+            self._in_flight.add(self._key)
+            self._thread.start()
+
+    def _run(self) -> None:
+        try:
+            self._result = self._request(executor.backend_of(self._region.slug, self._region.backend))
+        except Exception as error:  # noqa: BLE001 - error boundary: the error is the result
+            self._result = error
+        finally:
+            self._in_flight.discard(self._key)
+
+    def result(self, seconds: float) -> Result | Exception:
+        if self._thread.ident is not None:
+            self._thread.join(max(0.0, seconds))
+        return self._result
+
+
+@contextmanager
+def _error_boundary(region: Region, log_format: str) -> Iterator[None]:
+    """Log a region's error, so that the caller continues with the next region. A database outage propagates."""
+    try:
+        yield
+    except Exception as error:  # error boundary: the next tick retries
+        if is_unavailable(error):
+            raise
+        logger.exception(log_format, region.slug)
+
+
+def _record_unreachable(region: Region, error: Exception) -> None:
+    _log_if_error(region, error, "could not read the record of region %s: %s")
+    regions.record_unreachable(region.slug, _message_of(error))
+
+
+def _message_of(error: Exception) -> str:
+    """Return the user-facing message for a region's error."""
+    if isinstance(error, ControlPlaneError):
+        return error.message
+    return "An unexpected error occurred. See the clock process's log."
+
+
+def _log_if_error(region: Region, response: object, log_format: str) -> None:
+    if isinstance(response, ControlPlaneError):
+        logger.warning(log_format, region.slug, f"{response.message} ({response.internal})")
+    elif isinstance(response, Exception):
+        logger.error(log_format, region.slug, repr(response), exc_info=response)

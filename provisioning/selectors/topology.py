@@ -1,0 +1,16 @@
+"""Asks a cluster's engine which of its nodes run, and which partitions each one leads."""
+
+from __future__ import annotations
+
+from provisioning.domain.spec import lists_nodes
+from provisioning.selectors import ClusterDetail
+from provisioning.selectors.nodes import ask_any_node
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+def leadership_of(actor: Actor, cluster: ClusterDetail) -> dict[int, set[int]] | None:
+    """Return the partitions that each running node leads, or None if the engine cannot tell. One statement."""
+    actor.require(Permission.CLUSTERS_READ)
+    answer = ask_any_node(actor, cluster.row, "nodes") if lists_nodes(cluster.row.release_id) else None
+    return {node["id"]: set(node["leads"]) for node in answer["items"]} if answer else None

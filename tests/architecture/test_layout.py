@@ -1,0 +1,44 @@
+"""Packages and modules stay small, and what a release documented stays where it was."""
+
+import subprocess
+import sys
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+MAX_FLAT_MODULES = 12
+DOCUMENTED_MODULES = """
+    config.archive config.asgi config.celery config.hypercorn config.settings config.wsgi
+    provisioning.backends.base provisioning.outage provisioning.planner provisioning.policy provisioning.sql
+    provisioning.workflows tenants.scoping embedded.environment embedded.setup
+    bench.api bench.console_pages bench.idle_clusters bench.queue
+"""
+
+
+@pytest.mark.parametrize("package", ["config", "provisioning"])
+def test_a_package_has_few_flat_modules(package):
+    modules = sorted(path.name for path in (ROOT / package).glob("*.py"))
+    assert len(modules) <= MAX_FLAT_MODULES, f"Move one of these into the folder of its job: {modules}"
+
+
+@pytest.mark.parametrize("module", DOCUMENTED_MODULES.split())
+def test_a_documented_module_keeps_its_name(module):
+    assert find_spec(module).origin
+
+
+@pytest.mark.product
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        ("bench.api --help", "--rows"),
+        ("testbed --help", "around"),
+        ("config.archive secrets --help", "--identity"),
+        ("embedded bench --", "Specify a command"),
+    ],
+)
+def test_a_documented_command_starts(command, expected):
+    argv = [sys.executable, "-m", *command.split()]
+    result = subprocess.run(argv, cwd=ROOT, env={}, capture_output=True, text=True, check=False)
+    assert expected in result.stdout + result.stderr

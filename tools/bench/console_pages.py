@@ -1,0 +1,160 @@
+"""The time and the SQL statements of each console page, through the real web process and a durable PostgreSQL.
+
+`python -m tools.bench.console_pages` measures only this part of `make bench-view`. `--statements` adds each page's SQL.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import http.client
+import json
+import re
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from http import HTTPStatus
+
+from embedded.errors import SetupError
+from embedded.setup import CHECKOUT, VENV
+from tools.bench.pairs import percentile
+from tools.bench.web import LOGGED_STATEMENT, superuser, web_process
+from tools.testbench import Testbench
+
+CLUSTERS = 1_000
+# With fewer than 21 requests, `percentile` would return the maximum as p95.
+ROUNDS = 21
+GOAL_MILLISECONDS, GOAL_STATEMENTS = 100, 6
+
+_OVERHEAD = {
+    "transaction control": re.compile(r"BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE"),
+    "row-level security set-up": re.compile(r"SELECT set_config"),
+    "connection check": re.compile(r"SELECT 1$"),
+}
+
+
+@dataclass
+class MeasuredPage:
+    """A page's route and path, the times of its requests, and the statements of one request."""
+
+    route: str
+    path: str
+    milliseconds: list[float] = field(default_factory=list)
+    statements: list[str] = field(default_factory=list)
+
+    @property
+    def p95(self) -> float:
+        return percentile(self.milliseconds, 0.95)
+
+    @property
+    def overhead(self) -> str:
+        """How many of the statements read and write no table."""
+        counts = {kind: sum(bool(pattern.match(sql)) for sql in self.statements) for kind, pattern in _OVERHEAD.items()}
+        return ", ".join(f"{kind} {count}" for kind, count in counts.items())
+
+
+@dataclass(frozen=True)
+class _Reader:
+    """A signed-in user on one connection."""
+
+    connection: http.client.HTTPConnection
+    cookie: str
+
+    def get(self, path: str) -> int:
+        """Read a page to its end and return its status, which is 405 for a route that only takes forms."""
+        self.connection.request("GET", path, headers={"Cookie": self.cookie})
+        response = self.connection.getresponse()
+        response.read()
+        if response.status not in (HTTPStatus.OK, HTTPStatus.METHOD_NOT_ALLOWED):
+            raise SetupError(
+                f"GET {path} returned {response.status}. Add what it needs to tools/bench/seed_console.py."
+            )
+        return response.status
+
+
+def measure_console(*, shows_statements: bool = False) -> list[dict[str, object]]:
+    """List every page on stderr, and return the figures of the slowest one and of the one with the most statements."""
+    print("measuring the console", file=sys.stderr)
+    bench = Testbench()
+    try:
+        bench.start(durable=True)
+        bench.migrate()
+        pages = _measure_pages(bench)
+    finally:
+        bench.stop()
+    for page in pages:
+        times = f"p50 {statistics.median(page.milliseconds):5.1f} ms, p95 {page.p95:5.1f} ms"
+        print(f"{times}, {len(page.statements):2} statements  {page.route}", file=sys.stderr)
+        if shows_statements:
+            print(*(f"    {sql}" for sql in page.statements), sep="\n", file=sys.stderr)
+    return _figures(pages)
+
+
+def _measure_pages(bench: Testbench) -> list[MeasuredPage]:
+    with superuser(bench) as database:
+        command = [str(VENV / "bin/python"), "-m", "tools.bench.seed_console", database.info.dsn, str(CLUSTERS)]
+    seeded = json.loads(subprocess.check_output(command, cwd=CHECKOUT, env=bench.environment("system")))
+    with (
+        web_process(bench, {}) as port,
+        contextlib.closing(http.client.HTTPConnection("localhost", port)) as connection,
+    ):
+        reader = _Reader(connection, seeded["cookie"])
+        # These first requests also load each page's templates.
+        pages = [MeasuredPage(*entry) for entry in seeded["pages"].items() if reader.get(entry[1]) == HTTPStatus.OK]
+        for page in pages * ROUNDS:
+            started = time.perf_counter()
+            reader.get(page.path)
+            page.milliseconds.append((time.perf_counter() - started) * 1000)
+        _read_statements(bench, reader, pages)
+    return pages
+
+
+def _read_statements(bench: Testbench, reader: _Reader, pages: Sequence[MeasuredPage]) -> None:
+    """Request each page once more, while the server logs every statement. Nothing else uses this database."""
+    with superuser(bench) as database:
+        database.autocommit = True
+        database.execute("ALTER SYSTEM SET log_statement = 'all'")
+        database.execute("SELECT pg_reload_conf()")
+        while database.execute("SHOW log_statement").fetchone() != ("all",):
+            time.sleep(0.05)
+    with (bench.home.logs / "postgres.log").open(encoding="utf-8", errors="replace") as log:
+        for page in pages:
+            log.read()
+            reader.get(page.path)
+            page.statements = LOGGED_STATEMENT.findall(log.read())
+            if "COMMIT" not in page.statements:
+                raise SetupError(f"PostgreSQL's log does not have the transaction of {page.route}.")
+
+
+def _figures(pages: Sequence[MeasuredPage]) -> list[dict[str, object]]:
+    slowest = max(pages, key=lambda page: page.p95)
+    by_statements = sorted(pages, key=lambda page: len(page.statements))
+    fewest, most = by_statements[0], by_statements[-1]
+    return [
+        {
+            "what": f"console at {CLUSTERS:,} clusters: p95 of the slowest page",
+            "value": slowest.p95,
+            "goal": GOAL_MILLISECONDS,
+            "unit": "ms",
+            "method": f"`{slowest.route}`; {len(pages)} GET pages and fragments in turn, {ROUNDS} times each, from "
+            "request to last byte on one loopback connection; without those that need an engine (`/clusters/ID/view/`) "
+            "or a log archive, and the demo's mailbox",
+        },
+        {
+            "what": f"console at {CLUSTERS:,} clusters: most SQL statements of a page",
+            "value": len(most.statements),
+            "goal": GOAL_STATEMENTS,
+            "unit": "statements",
+            "method": f"`{most.route}`; the same pages; every statement in PostgreSQL's log counts, including the "
+            f"session's and these: {most.overhead}; the fewest are {len(fewest.statements)}",
+        },
+    ]
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--statements", action="store_true", help="print the first line of each statement")
+    print(json.dumps(measure_console(shows_statements=parser.parse_args().statements), indent=2))

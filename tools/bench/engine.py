@@ -1,0 +1,110 @@
+"""`make bench-engine`: measures what needs the control plane, then runs the engine's benchmark on its release.
+
+With options, which are those of `engine/benchmark`, only that benchmark runs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import grpc
+import requests
+from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
+from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
+
+from embedded.engine import SOURCE
+from embedded.environment import chosen_ports
+from embedded.http_client import UserClient, wait_for
+from embedded.machine import prepare_machine, running
+from embedded.processes import run
+from embedded.setup import CHECKOUT
+from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
+from tools.bench.idle_clusters import measure_idle_clusters
+
+DEMOS = 3
+
+
+def main() -> int:
+    """Measure, and let the engine's benchmark print one table of everything."""
+    with temporary_home() as home:
+        release = prepare_machine(home, chosen_ports()).binaries.engine
+    options = sys.argv[1:] or [
+        "--more-figures",
+        json.dumps([_measure_creation(), _measure_demo(), *measure_idle_clusters()]),
+    ]
+    command = [sys.executable, "-m", "benchmark", "--program", str(release / "flowplane-engine"), *options]
+    return subprocess.run(command, cwd=SOURCE, check=False).returncode
+
+
+def _measure_creation() -> dict[str, object]:
+    print("measuring new clusters", file=sys.stderr)
+    with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
+        machine = prepare_machine(home, chosen_ports())
+        with running(machine, lambda _title: contextlib.nullcontext()):
+            client = sign_up(machine)
+            seconds = [_time_creation(client) for _ in range(CLUSTERS)]
+    return _figure("create accepted → first successful call", seconds, 2, "credential and token included")
+
+
+def _time_creation(client: UserClient) -> float:
+    cluster_id = create_cluster(client)["cluster"]["id"]
+    accepted_at = time.perf_counter()
+    wait_for(lambda: client.api("GET", f"/clusters/{cluster_id}")["endpoint"], seconds=60, what="The endpoint")
+    variables = client.api("POST", f"/clusters/{cluster_id}/credentials", {"name": "bench"})["env"]
+    token = requests.post(
+        variables["ZEEBE_AUTHORIZATION_SERVER_URL"],
+        data={"grant_type": "client_credentials", "audience": variables["ZEEBE_TOKEN_AUDIENCE"]},
+        auth=(variables["ZEEBE_CLIENT_ID"], variables["ZEEBE_CLIENT_SECRET"]),
+        verify=variables["REQUESTS_CA_BUNDLE"],
+        timeout=30,
+    ).json()["access_token"]
+    wait_for(lambda: _publish(variables, token), seconds=60, what="The engine's first response")
+    seconds = time.perf_counter() - accepted_at
+    remove_cluster(client, cluster_id)
+    return seconds
+
+
+def _publish(variables: dict[str, str], token: str) -> object | None:
+    """Make a call that the engine has to write to its log. Return None when it fails."""
+    trust = grpc.ssl_channel_credentials(Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes())
+    # A shared connection that was refused once would wait for a second before it tries again.
+    channel = grpc.secure_channel(variables["ZEEBE_ADDRESS"], trust, [("grpc.use_local_subchannel_pool", 1)])
+    request = PublishMessageRequest(name="first", timeToLive=60_000)
+    with channel, contextlib.suppress(grpc.RpcError):
+        return GatewayStub(channel).PublishMessage(request, metadata=(("authorization", f"Bearer {token}"),), timeout=5)
+    return None
+
+
+def _measure_demo() -> dict[str, object]:
+    print("measuring the demo", file=sys.stderr)
+    run(["make", "setup"], purpose="Setting up the demo", cwd=CHECKOUT, env=os.environ)
+    seconds = []
+    for _ in range(DEMOS):
+        with temporary_home() as home:
+            environment = {**os.environ, "FLOWPLANE_HOME": str(home.root)}
+            started = time.perf_counter()
+            run(["make", "demo", "ONCE=1"], purpose="The demo", cwd=CHECKOUT, env=environment)
+            seconds.append(time.perf_counter() - started)
+    return _figure("`make demo ONCE=1`", seconds, 17, "fresh state directory, until the command exits")
+
+
+def _figure(what: str, seconds: list[float], goal: float, method: str) -> dict[str, object]:
+    spread = f"median of {len(seconds)} ({min(seconds):.1f} to {max(seconds):.1f})"
+    return {
+        "what": what,
+        "value": statistics.median(seconds),
+        "goal": goal,
+        "unit": "s",
+        "method": f"{method}; {spread}",
+    }
+
+
+if __name__ == "__main__":
+    sys.exit(main())

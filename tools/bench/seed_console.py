@@ -1,0 +1,143 @@
+"""Seed an organization for `tools.bench.console_pages`, and print its owner's cookie and each page's path as JSON.
+
+python -m tools.bench.seed_console SUPERUSER_DSN CLUSTERS
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import secrets
+import sys
+from collections.abc import Mapping
+from datetime import time
+from uuid import UUID
+
+import django
+import psycopg
+
+os.environ.setdefault("DJANGO_SETTINGS_MODULE", "config.settings")
+django.setup()
+
+from allauth.account.models import EmailAddress  # noqa: E402 - settings first
+from django.conf import settings  # noqa: E402
+from django.db import transaction  # noqa: E402
+from django.test import Client  # noqa: E402
+from django.urls import reverse  # noqa: E402
+
+from billing.enums import BudgetAction, BudgetBasis  # noqa: E402
+from billing.pricing.periods import Period  # noqa: E402
+from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
+from billing.services import budgets, corrections, drafts  # noqa: E402
+from console.urls import urlpatterns  # noqa: E402
+from provisioning.models import Backup, Operation  # noqa: E402
+from provisioning.services import access  # noqa: E402
+from provisioning.services.starting_prices import publish_starting_prices  # noqa: E402
+from tenants import services, tokens  # noqa: E402
+from tenants.actor import Actor, PrincipalKind  # noqa: E402
+from tenants.db_time import database_now  # noqa: E402
+from tenants.models import Membership, User  # noqa: E402
+from tenants.roles import Permission, Role, permissions_of  # noqa: E402
+from tools.bench.api_inside import make_callers  # noqa: E402
+from tools.bench.seed_organization import fill  # noqa: E402
+
+MEMBERS, CREDENTIALS = 20, 5
+# These need an engine, a log archive in the backup store, or the demo. The root only redirects, and files are no pages.
+_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|^/mailbox$|^/$|/pdf$|/xml$|csv$")
+_ACCOUNT_PAGES = ("account_email", "account_change_password", "mfa_index", "usersessions_list")
+_HISTORY = """
+INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,
+    operation_id, organization_id)
+SELECT gen_random_uuid(), p, 'start', 'done', '', started_at, finished_at, 1, id, organization_id
+FROM provisioning_operation, generate_series(1, 4) AS p;
+
+INSERT INTO tenants_auditevent (id, at, actor_kind, actor_id, actor_label, source_address, request_id, action,
+    target_kind, target_id, changes, organization_id)
+SELECT gen_random_uuid(), created_at, 'person', '', 'person@example.com', '192.0.2.7', '', 'cluster.update_requested',
+    'cluster', id::text, '{"is_protected": [false, true]}', organization_id
+FROM provisioning_cluster, generate_series(1, 5);
+
+ANALYZE
+"""
+
+
+def _sign_in(organization: UUID) -> str:
+    """Give the owner a password and a confirmed address, as after a sign-up. Return the key of a session."""
+    owner = Membership.objects.get(organization_id=organization).user
+    owner.set_password(secrets.token_hex())
+    owner.save()
+    EmailAddress.objects.create(user=owner, email=owner.email, verified=True, primary=True)
+    client = Client()
+    client.force_login(owner)
+    return client.cookies[settings.SESSION_COOKIE_NAME].value
+
+
+@transaction.atomic
+def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]:
+    """Add members and credentials. Return the values for the routes, and those that differ for API credentials."""
+    owner = Membership.objects.get(organization_id=organization).user
+    actor = Actor(PrincipalKind.PERSON, str(owner.pk), owner.email, organization, permissions_of(Role.OWNER))
+    users = [User.objects.create_user(email=f"member-{number}@example.com") for number in range(MEMBERS)]
+    members = [Membership.objects.create(organization_id=organization, user=user, role=Role.ADMIN) for user in users]
+    invitation = services.invite_member(
+        actor=actor, email="guest@example.com", role=Role.VIEWER, member_limit=lambda _organization: 2 * MEMBERS
+    )
+    backup = Backup.objects.for_organization(organization).latest("created_at")
+    credentials = [
+        access.create_credential(actor=actor, cluster_id=backup.cluster_id, name=f"worker {number}").credential
+        for number in range(CREDENTIALS)
+    ]
+    for_api = services.create_credential(actor=actor, name="script", scopes=[Permission.CLUSTERS_READ]).credential
+    values: dict[str, object] = {
+        "cluster_id": backup.cluster_id,
+        "invoice_id": _add_billing(actor),
+        "backup_id": backup.pk,
+        "operation_id": Operation.objects.get(cluster_id=backup.cluster_id).pk,
+        "membership_id": members[0].pk,
+        "invitation_id": invitation.pk,
+        "token": tokens.invitation_token(invitation.pk, invitation.expires_at),
+        "credential_id": credentials[0].pk,
+        "secret_id": credentials[0].secrets.get().pk,
+    }
+    return values, {"credential_id": for_api.pk, "secret_id": for_api.secrets.get().pk}
+
+
+def _add_billing(actor: Actor) -> UUID:
+    """Add prices, a budget with an open question, and last month's invoice. Return that invoice's id."""
+    publish_starting_prices(currency=settings.BILLING_CURRENCY)
+    now = database_now()
+    thresholds = (Threshold(80, BudgetBasis.SPENT, BudgetAction.ASK),)
+    rules = BudgetRules(50_000, settings.BILLING_CURRENCY, thresholds, time(20), time(7), "UTC")
+    budgets.save_budget(actor=actor, rules=rules, now=now).thresholds.update(fired_at=now)
+    period, organization = Period.at(now).previous, actor.organization
+    corrections.add_adjustment(actor=actor, organization_id=organization, amount=1, reason="Help", now=period.since)
+    (draft,) = drafts.write_drafts(organization_ids=[organization], period=period, now=now, review_until=now)
+    return draft.pk
+
+
+def _paths(values: Mapping[str, object], api_values: Mapping[str, object]) -> dict[str, str]:
+    """Return a path for each route of the console, so that a new page is measured without a change here."""
+    paths = {path: path for path in (*map(reverse, _ACCOUNT_PAGES), "/find?q=orders-99", "/find?q=nothing")}
+    for pattern in urlpatterns:
+        route = "/" + re.sub(r"<.*?>", "ID", str(pattern.pattern))
+        if not _LEFT_OUT.search(route):
+            given = {**values, **api_values} if route.startswith("/api-credentials") else values
+            arguments = {name: given[name] for name in pattern.pattern.converters}
+            paths[route] = reverse(f"console:{pattern.name}", kwargs=arguments)
+    return paths
+
+
+def main() -> None:
+    """Seed and print."""
+    organization = UUID(make_callers(1)[0].organization)
+    session = _sign_in(organization)
+    with psycopg.connect(sys.argv[1]) as database:
+        fill(database, organization, int(sys.argv[2]))
+        database.execute(_HISTORY)
+    cookie = f"{settings.SESSION_COOKIE_NAME}={session}"
+    print(json.dumps({"cookie": cookie, "pages": _paths(*_add_rows(organization))}))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,29 @@
+"""`make bench-view`: measures the console's pages, then runs the benchmark of the engine's view on its release.
+
+With options, which are those of `engine/benchmark/view`, only that benchmark runs.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+
+from embedded.engine import SOURCE
+from embedded.environment import chosen_ports
+from embedded.machine import prepare_machine
+from tools.bench.console_pages import measure_console
+from tools.bench.figures import temporary_home
+
+
+def main() -> int:
+    """Measure, and let the view's benchmark print one table of everything."""
+    with temporary_home() as home:
+        release = prepare_machine(home, chosen_ports()).binaries.engine
+    options = sys.argv[1:] or ["--more-figures", json.dumps(measure_console())]
+    command = [sys.executable, "-m", "benchmark.view", "--program", str(release / "flowplane-engine"), *options]
+    return subprocess.run(command, cwd=SOURCE, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""The manual's screenshots, and the sample data that they show."""
