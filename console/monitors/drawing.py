@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from console.monitors.discovery import END, START, Discovery
 from console.monitors.layout import ARROW_LENGTH, Edge, GraphNode, Point, Route, lay_out
-from console.monitors.lettering import NAME_SIZE, NOTE_SIZE, format_wait, measure, shorten, wrap
+from console.monitors.text_metrics import NAME_SIZE, NOTE_SIZE, format_wait, measure, shorten, wrap
 from console.workflows.page import Json
 from console.workflows.words import count_of
 

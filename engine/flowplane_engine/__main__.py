@@ -9,12 +9,12 @@ import os
 import signal
 import sys
 
+from flowplane_engine.app.startup import open_data
 from flowplane_engine.log.program import choose_program
 from flowplane_engine.log.server import PrivateLogServer
-from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.opening import open_data
-from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.settings import Settings, read_settings
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 
 def main() -> None:
@@ -52,7 +52,7 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
     # These imports take as long as the log server's startup, so run both in parallel.
     import uvloop  # noqa: PLC0415
 
-    from flowplane_engine.node.process import serve  # noqa: PLC0415
+    from flowplane_engine.app.process import serve  # noqa: PLC0415
 
     uvloop.run(serve(settings, folder, server))
 
@@ -71,7 +71,7 @@ def _start_log_server(folder: DataFolder) -> PrivateLogServer:
 def _salvage(folder: DataFolder) -> None:
     import uvloop  # noqa: PLC0415
 
-    from flowplane_engine.node.salvage import salvage  # noqa: PLC0415
+    from flowplane_engine.storage.salvage import salvage  # noqa: PLC0415
 
     sys.stdout.write(uvloop.run(salvage(folder)) + "\n")
 

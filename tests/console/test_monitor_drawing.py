@@ -7,7 +7,7 @@ import pytest
 
 from console.monitors.discovery import END, START, discover
 from console.monitors.drawing import draw_graph
-from console.monitors.lettering import format_wait, shorten, wrap
+from console.monitors.text_metrics import format_wait, shorten, wrap
 
 
 def discovered(variants, ends="z", stuck="", returns=(), has_given_ends=True):

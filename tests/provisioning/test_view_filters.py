@@ -11,7 +11,7 @@ from provisioning.workflows.filters import check_filter
 
 
 def test_it_reads_conditions_as_the_engine_does():
-    engines = Path(__file__).parents[2] / "engine/flowplane_engine/view/api/conditions.py"
+    engines = Path(__file__).parents[2] / "engine/flowplane_engine/queries/conditions.py"
     assert Path(conditions.__file__).read_bytes() == engines.read_bytes()
 
 

@@ -23,7 +23,7 @@ OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/
 # The console only shows these programs. Customers run them.
 OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
 # An extra, which a build argument adds.
-OPTIONAL[CHECKOUT / "engine/flowplane_engine/view/monitors/comparison"] = {"r4pm"}
+OPTIONAL[CHECKOUT / "engine/flowplane_engine/monitors/comparison"] = {"r4pm"}
 
 both = pytest.mark.parametrize(
     "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]

@@ -9,7 +9,7 @@ from itertools import count, islice
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
-from flowplane_engine.view.times import MINUTE, SECOND, to_datetime
+from flowplane_engine.support.times import MINUTE, SECOND, to_datetime
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from flowplane_engine.node.records import StoredBatch
+from flowplane_engine.storage.records import StoredBatch
 
 
 class Reason(StrEnum):

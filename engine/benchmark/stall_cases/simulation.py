@@ -13,7 +13,7 @@ from flowplane_engine.core import events as e
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import ElementInstance, Job, MessageSubscription
 from flowplane_engine.core.room import Room
-from flowplane_engine.node.records import StoredBatch
+from flowplane_engine.storage.records import StoredBatch
 
 from benchmark.stall_cases.case import Case, Reason, WorkerSpan
 from benchmark.stall_cases.faults import Fault

@@ -8,14 +8,14 @@ import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
+from flowplane_engine.contract.protocol import LogRange, Progress, Question, ViewSettings
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.api.service import answer
-from flowplane_engine.view.parts import View
-from flowplane_engine.view.protocol import LogRange, Progress, Question, ViewSettings
-from flowplane_engine.view.store.database import measure_bytes, open_database, transaction
-from flowplane_engine.view.store.projection import Projection
-from flowplane_engine.view.times import HOUR, SECOND
+from flowplane_engine.projection.database import measure_bytes, open_database, transaction
+from flowplane_engine.projection.projection import Projection
+from flowplane_engine.storage.records import StoredBatch
+from flowplane_engine.support.times import HOUR, SECOND
+from flowplane_engine.view.app import View
+from flowplane_engine.view.dispatch import answer
 
 from benchmark.figures import Figure
 from benchmark.models import ORDER, model
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     import sqlite3
     from pathlib import Path
 
-    from flowplane_engine.view.protocol import Answer, Command
+    from flowplane_engine.contract.protocol import Answer, Command
 
 SAMPLE = 1000
 COPIES = 1000

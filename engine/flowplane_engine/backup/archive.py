@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.backup import segments
 from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
 from flowplane_engine.backup.contents import MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
-from flowplane_engine.backup.location import Keys
-from flowplane_engine.files import sync_tree
-from flowplane_engine.node.clock import read_wall_ms
+from flowplane_engine.storage.backup_location import Keys
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.files import sync_tree
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.backup.bucket import Bucket
     from flowplane_engine.backup.contents import Chain
-    from flowplane_engine.backup.location import Source
+    from flowplane_engine.storage.backup_location import Source
 
 _MAX_MANIFEST_BYTES: Final = 1024 * 1024
 # A manifest from further in the future had a wrong clock, and is not the newest.

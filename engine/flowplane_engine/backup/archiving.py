@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.log.errors import LogUnavailable
-from flowplane_engine.node.clock import read_wall_ms
+from flowplane_engine.support.clock import read_wall_ms
 
 if TYPE_CHECKING:
     from flowplane_engine.backup.contents import Reason
-    from flowplane_engine.backup.taking import BackupWriter
+    from flowplane_engine.backup.writer import BackupWriter
     from flowplane_engine.node.node import Node
 
 # In the store, only a restore point tells an idle cluster from a lost one. Each costs a subprocess.

@@ -13,12 +13,12 @@ from minio import Minio
 from minio.error import MinioException
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.trust import make_client_context
+from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from flowplane_engine.backup.location import StoreSettings
+    from flowplane_engine.storage.backup_location import StoreSettings
 
 PARALLEL_REQUESTS: Final = 8
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)

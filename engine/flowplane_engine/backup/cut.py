@@ -9,15 +9,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.events import RequestReceived, RequestsDelivered
-from flowplane_engine.node.records import RecordReader
+from flowplane_engine.storage.records import RecordReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.state import State
-    from flowplane_engine.node.records import StoredBatch
-    from flowplane_engine.node.replay import Replay
+    from flowplane_engine.storage.records import StoredBatch
+    from flowplane_engine.storage.replay import Replay
 
 
 def read_batches(records: Iterable[bytes], after: int) -> Iterator[tuple[int, StoredBatch]]:

@@ -8,7 +8,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable

@@ -9,29 +9,29 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
-from flowplane_engine.backup.location import Source
 from flowplane_engine.backup.transfer import Download, Transfer
-from flowplane_engine.files import rename_durably
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
-from flowplane_engine.node.clock import read_wall_ms
-from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.new_log import SavedState, create_logs
-from flowplane_engine.node.problems import CannotRun, Problem
-from flowplane_engine.node.records import UnknownRecord
-from flowplane_engine.node.replay import Replay
-from flowplane_engine.node.snapshots import SnapshotDamaged, read_snapshot
-from flowplane_engine.node.usage import count_started, write_inherited
-from flowplane_engine.node.versions import Origin
+from flowplane_engine.storage.backup_location import Source
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.new_log import SavedState, create_logs
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.storage.replay import Replay
+from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
+from flowplane_engine.storage.usage import count_started, write_inherited
+from flowplane_engine.storage.versions import Origin
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import rename_durably
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from flowplane_engine.node.records import StoredBatch
     from flowplane_engine.node.settings import Settings
-    from flowplane_engine.node.usage import HourlyCounts
-    from flowplane_engine.node.versions import DataVersions
+    from flowplane_engine.storage.records import StoredBatch
+    from flowplane_engine.storage.usage import HourlyCounts
+    from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
 

@@ -7,22 +7,22 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.backup.location import Source
 from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.backup.restoring import fetch, is_available_locally
 from flowplane_engine.node.management import NOT_READY, BadRequest, json_response
-from flowplane_engine.node.versions import Origin
 from flowplane_engine.rpc.http import HttpResponse
+from flowplane_engine.storage.backup_location import Source
+from flowplane_engine.storage.versions import Origin
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from flowplane_engine.backup.contents import Reason
-    from flowplane_engine.backup.taking import BackupWriter
+    from flowplane_engine.backup.writer import BackupWriter
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
-    from flowplane_engine.node.versions import DataVersions
+    from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
 

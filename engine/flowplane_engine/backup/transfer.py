@@ -15,8 +15,8 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.backup.location import Source, StoreSettings
-from flowplane_engine.children import exit_with_parent
+from flowplane_engine.storage.backup_location import Source, StoreSettings
+from flowplane_engine.support.children import exit_with_parent
 
 _POLL_SECONDS: Final = 0.02
 _IMPORT_ROOT: Final = Path(__file__).parents[2]

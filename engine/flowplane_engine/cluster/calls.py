@@ -12,8 +12,8 @@ import msgspec
 
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.node.errors import NotLeader, Unavailable
-from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.tasks import BackgroundTasks
+from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from statistics import median_low
 
-from flowplane_engine.node import clock
+from flowplane_engine.support import clock
 
 
 class CommonTime:

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from flowplane_engine.view.protocol import Tracing
+from flowplane_engine.contract.protocol import Tracing
 
 TICK_SECONDS: Final = 0.25
 # A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a

@@ -19,9 +19,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from flowplane_engine.log.client import TLS_NAME, make_tls_context
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.layout import Layout
     from flowplane_engine.node.settings import ClusterSettings
-    from flowplane_engine.node.versions import Origin
+    from flowplane_engine.storage.layout import Layout
+    from flowplane_engine.storage.versions import Origin
 
 # The certificate is as good as the secret, whatever a clock says.
 _VALID_FROM: Final = datetime(1970, 1, 2, tzinfo=UTC)

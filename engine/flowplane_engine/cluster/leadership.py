@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.cluster.heartbeats import Heartbeat
-    from flowplane_engine.node.layout import Layout
+    from flowplane_engine.storage.layout import Layout
 
 
 class Leadership:

@@ -13,15 +13,15 @@ from flowplane_engine.cluster.identity import is_ip_address
 from flowplane_engine.log.client import LogClient, RequestFailed
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.server import SYSTEM_USER, LogServer, check_durability
-from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.cluster.identity import ClusterIdentity
     from flowplane_engine.log.replicated import ReplicatedLog
-    from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.settings import Address, ClusterSettings
+    from flowplane_engine.storage.folder import DataFolder
 
 logger = logging.getLogger(__name__)
 

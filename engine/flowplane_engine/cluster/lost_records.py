@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.snapshot_rows import Tables, read_tables
 from flowplane_engine.log.errors import LogUnavailable
-from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.salvage import count_lost_keys
+from flowplane_engine.storage.salvage import count_lost_keys
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.log.replicated import ReplicatedLog
-    from flowplane_engine.node.snapshots import SnapshotFolder
+    from flowplane_engine.storage.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
 

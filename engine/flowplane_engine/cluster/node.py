@@ -23,23 +23,23 @@ from flowplane_engine.cluster.salvage import salvage_logs
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
-from flowplane_engine.node.clock import EngineClock, read_wall_ms
 from flowplane_engine.node.errors import NotLeader
-from flowplane_engine.node.layout import FORMAT, VIEW_NODE
 from flowplane_engine.node.node import Member, Node
-from flowplane_engine.node.problems import Problem
 from flowplane_engine.rpc.http import HttpResponse
-from flowplane_engine.tasks import cancel_all
+from flowplane_engine.storage.layout import FORMAT, VIEW_NODE
+from flowplane_engine.support.clock import EngineClock, read_wall_ms
+from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from flowplane_engine.log.client import LogAccess
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.settings import Settings
-    from flowplane_engine.node.versions import Origin
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.versions import Origin
 
 logger = logging.getLogger(__name__)
 

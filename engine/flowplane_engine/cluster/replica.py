@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 
     from flowplane_engine.cluster.connection import ClusterConnection
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.clock import EngineClock
-    from flowplane_engine.node.folder import DataFolder
-    from flowplane_engine.node.replay import Replay
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.replay import Replay
+    from flowplane_engine.support.clock import EngineClock
 
 logger = logging.getLogger(__name__)
 

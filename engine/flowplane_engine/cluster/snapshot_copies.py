@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.node.errors import NotLeader, Unavailable
-from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.snapshots import SnapshotDamaged
+from flowplane_engine.storage.snapshots import SnapshotDamaged
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -2,7 +2,7 @@
 
 An event is stored as an array that begins with its tag. Tags are never reused, and new fields come last with a default,
 so that a record keeps its meaning for every later release. A release that meets a tag it does not know refuses the log
-(`node.records`), since it cannot know what it would leave out.
+(`storage.records`), since it cannot know what it would leave out.
 
 Elements are named by their index in the process (`bpmn.graph`), instances and everything else by their key. Variables
 are JSON documents, stored as they came.

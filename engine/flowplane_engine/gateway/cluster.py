@@ -12,8 +12,8 @@ from flowplane_engine.rpc import RpcError, RpcStatus
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from flowplane_engine.node.layout import Layout
     from flowplane_engine.node.node import Member
+    from flowplane_engine.storage.layout import Layout
 
 HEALTH_CHECK_SECONDS = 0.5
 # Health watchers need no token, so they must not crowd out authenticated clients.

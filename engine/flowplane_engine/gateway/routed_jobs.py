@@ -16,7 +16,7 @@ from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.stream_watch import StreamWatch
 from flowplane_engine.rpc import RpcError, RpcStatus
-from flowplane_engine.tasks import BackgroundTasks
+from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Iterable, Iterator

@@ -11,7 +11,7 @@ import os
 import shutil
 from typing import TYPE_CHECKING
 
-from flowplane_engine.files import rename_durably, sync
+from flowplane_engine.support.files import rename_durably, sync
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.children import exit_with_parent
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.program import find_program
 from flowplane_engine.log.safety_copy import SafetyCopy
+from flowplane_engine.support.children import exit_with_parent
 
 if TYPE_CHECKING:
     from flowplane_engine.log.client import LogClient
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 USER: Final = "node"
 # This user may query the server's configuration, but has no access to the log.
 SYSTEM_USER: Final = "observer"
-# Records are smaller than this (`node.records`).
+# Records are smaller than this (`storage.records`).
 MAX_PAYLOAD_BYTES: Final = 8 * 1024 * 1024
 
 # It reads its files before it listens.
@@ -35,7 +35,7 @@ _POLL_SECONDS: Final = 0.003
 _ENVIRONMENT: Final = {"GOGC": "50", "GOMEMLIMIT": "48MiB", "GOMAXPROCS": "1"}
 
 # `sync_interval: always` makes the server write to the disk before it acknowledges. `max_file` lifts a limit that would
-# else be three quarters of the free space at start: the disk itself is the limit (`node.disk`).
+# else be three quarters of the free space at start: the disk itself is the limit (`storage.disk`).
 _CONFIGURATION: Final = """\
 server_name: "{name}"
 max_payload: {max_payload}

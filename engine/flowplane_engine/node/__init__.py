@@ -1,1 +1,1 @@
-"""A node: runs a partition of the engine, and keeps what it acknowledges on disk."""
+"""Runs partitions: commands, jobs, snapshots and the watch on memory."""

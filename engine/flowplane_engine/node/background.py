@@ -14,7 +14,7 @@ import signal
 import sys
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable

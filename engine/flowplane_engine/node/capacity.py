@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from flowplane_engine.node.background import BackgroundWork
-    from flowplane_engine.node.disk import DataDisk
+    from flowplane_engine.storage.disk import DataDisk
 
 # The remainder lets running instances continue.
 LOW_MEMORY_SHARE: Final = 0.8

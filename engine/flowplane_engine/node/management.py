@@ -15,8 +15,8 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl
 
-from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.rpc.http import HttpResponse
+from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -10,15 +10,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
+from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage
-from flowplane_engine.node.carrier import Carrier
 from flowplane_engine.node.errors import NotLeader, Unavailable
-from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.ready_jobs import ReadyJobs
-from flowplane_engine.node.records import UnknownRecord
-from flowplane_engine.node.resource_use import ResourceMeter
+from flowplane_engine.node.relay import Carrier
 from flowplane_engine.node.tracing import TracingSwitch
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state import State
     from flowplane_engine.log.client import LogAccess
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.clock import EngineClock
-    from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.management import Routes
     from flowplane_engine.node.replica import Replica
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.support.clock import EngineClock
 
 _SNAPSHOT_CHECK_SECONDS: Final = 1.0
 

@@ -22,9 +22,9 @@ from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
-from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.jobs import Handout, JobDispatcher
-from flowplane_engine.node.layout import FORMAT
+from flowplane_engine.storage.layout import FORMAT
+from flowplane_engine.support.redaction import describe_failure
 
 T = TypeVar("T")
 FailedItem: TypeAlias = DueItemFailed | ReceiptFailed

@@ -13,18 +13,18 @@ from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage, return_free_memory
 from flowplane_engine.node.partition import MemoryInvalid, Partition
-from flowplane_engine.node.records import RecordWriter
-from flowplane_engine.node.replay import Replay
 from flowplane_engine.node.snapshotting import Snapshotting
+from flowplane_engine.storage.records import RecordWriter
+from flowplane_engine.storage.replay import Replay
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.clock import EngineClock
-    from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.partition import Batch, FailedItem
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.support.clock import EngineClock
 
 logger = logging.getLogger(__name__)
 

@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
-from flowplane_engine.backup.location import BACKUP_PREFIX, Source, StoreSettings
 from flowplane_engine.core.partitioning import MAX_PARTITIONS
-from flowplane_engine.node.disk import DEFAULT_RESERVE_BYTES
-from flowplane_engine.node.layout import Layout
-from flowplane_engine.node.problems import Problem
-from flowplane_engine.node.versions import Origin
+from flowplane_engine.storage.backup_location import BACKUP_PREFIX, Source, StoreSettings
+from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
+from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.versions import Origin
+from flowplane_engine.support.exit_codes import Problem
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import AnotherWriter, LogUnavailable
 from flowplane_engine.log.private import PrivateLogs
-from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.partition import MemoryInvalid
-from flowplane_engine.node.problems import Problem
 from flowplane_engine.node.replica import Replica, loading
+from flowplane_engine.support.clock import EngineClock
+from flowplane_engine.support.exit_codes import Problem
 
 if TYPE_CHECKING:
     from flowplane_engine.log.client import LogAccess
     from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.folder import DataFolder
+    from flowplane_engine.storage.folder import DataFolder
 
 logger = logging.getLogger(__name__)
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.background import BackgroundWork
-from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.snapshots import SnapshotFolder
+    from flowplane_engine.storage.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
 

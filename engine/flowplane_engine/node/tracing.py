@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.contract.protocol import Tracing
 from flowplane_engine.core.tracing import Tracer
-from flowplane_engine.files import write_durably
-from flowplane_engine.node.versions import Origin
-from flowplane_engine.view.protocol import Tracing
+from flowplane_engine.storage.versions import Origin
+from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
     from collections.abc import Collection

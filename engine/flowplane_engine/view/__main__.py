@@ -13,12 +13,12 @@ from typing import Final
 
 import msgspec
 
-from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.view.damaged_files import set_aside, set_view_aside
-from flowplane_engine.view.events.file import EventsDamaged
+from flowplane_engine.contract.protocol import EVENTS_FILE, FOLDER, ViewSettings
+from flowplane_engine.events.file import EventsDamaged
+from flowplane_engine.projection.database import is_damage, open_database
+from flowplane_engine.settings.damaged_files import set_aside, set_view_aside
+from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.view.process import ViewProcess
-from flowplane_engine.view.protocol import EVENTS_FILE, FOLDER, ViewSettings
-from flowplane_engine.view.store.database import is_damage, open_database
 
 logger = logging.getLogger("flowplane_engine.view")
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from flowplane_engine.view.damaged_files import release_damaged_view
-from flowplane_engine.view.events.retention import delete_events, share_disk
-from flowplane_engine.view.follower import MIN_SPARE_BYTES
-from flowplane_engine.view.store import retention
-from flowplane_engine.view.store.database import measure_bytes
-from flowplane_engine.view.store.large_trees import LargeTrees
+from flowplane_engine.events.retention import delete_events, share_disk
+from flowplane_engine.projection import retention
+from flowplane_engine.projection.database import measure_bytes
+from flowplane_engine.projection.follower import MIN_SPARE_BYTES
+from flowplane_engine.projection.large_trees import LargeTrees
+from flowplane_engine.settings.damaged_files import release_damaged_view
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.view.parts import View
+    from flowplane_engine.view.app import View
 
 
 def keep_within_disk(view: View) -> Iterator[None]:

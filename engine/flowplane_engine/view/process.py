@@ -9,17 +9,17 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view import protocol
-from flowplane_engine.view.api.service import answer, answer_events
-from flowplane_engine.view.channel import Channel
+from flowplane_engine.contract import protocol
+from flowplane_engine.contract.protocol import Answer, Command, Progress, Question, Sightings, Stored
+from flowplane_engine.exports.traces.export import find_tracing
+from flowplane_engine.projection import retention
+from flowplane_engine.projection.aggregates import store_presence
+from flowplane_engine.projection.database import transaction
+from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
+from flowplane_engine.support.channel import Channel
+from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import keep_within_disk
-from flowplane_engine.view.exports.traces.export import find_tracing
-from flowplane_engine.view.follower import MIN_SPARE_BYTES, ViewState
-from flowplane_engine.view.parts import View
-from flowplane_engine.view.protocol import Answer, Command, Progress, Question, Sightings, Stored
-from flowplane_engine.view.store import retention
-from flowplane_engine.view.store.database import transaction
-from flowplane_engine.view.store.tallies import store_presence
+from flowplane_engine.view.dispatch import answer, answer_events
 
 if TYPE_CHECKING:
     import socket

@@ -20,13 +20,13 @@ flowplane_engine.__version__ = sys.argv[1]
 
 # ruff: noqa: E402 - they read the version
 import flowplane_engine.backup.restoring
+from flowplane_engine.app.startup import open_data
 from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.server import PrivateLogServer
-from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.opening import open_data
-from flowplane_engine.node.replay import Replay
 from flowplane_engine.node.settings import read_settings
-from flowplane_engine.node.snapshots import SnapshotFolder
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.replay import Replay
+from flowplane_engine.storage.snapshots import SnapshotFolder
 
 
 def start(path, fatal_change):

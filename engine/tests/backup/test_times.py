@@ -7,7 +7,7 @@ from unittest.mock import ANY
 
 import pytest
 from flowplane_engine.backup.cut import find_position, read_batches
-from flowplane_engine.node.records import RecordWriter
+from flowplane_engine.storage.records import RecordWriter
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, finish, note_time, progress, restart, with_limit
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer

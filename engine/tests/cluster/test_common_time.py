@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.cluster.common_time import CommonTime
-from flowplane_engine.node import clock
+from flowplane_engine.support import clock
 
 NOW, HOUR = 1_800_000_000_000, 3_600_000
 

@@ -3,7 +3,7 @@
 import pytest
 from flowplane_engine.cluster.heartbeats import DEAD_TICKS, Heartbeat, Peers, ReplicaReport
 from flowplane_engine.cluster.leadership import Leadership
-from flowplane_engine.node.layout import Layout
+from flowplane_engine.storage.layout import Layout
 
 LAYOUT = Layout(partitions=4, replicas=3)
 

@@ -8,7 +8,7 @@ from flowplane_engine.core.engine import ReceiptFailed
 from flowplane_engine.core.instances import Incident
 from flowplane_engine.core.messages import MessageBroker
 from flowplane_engine.core.partitioning import partition_of_key, partition_of_message
-from flowplane_engine.node.replay import Replay
+from flowplane_engine.storage.replay import Replay
 from tests.bpmn.build import (
     boundary,
     catch,

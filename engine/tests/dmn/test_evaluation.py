@@ -5,7 +5,7 @@ from flowplane_engine.bpmn.problems import ModelError
 from flowplane_engine.core.files import read_models
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context
-from flowplane_engine.view.stalls.incident_advice import advise
+from flowplane_engine.stalls.incident_advice import advise
 from tests.dmn.build import DISCOUNT, cell, decision, decisions, literal, table
 
 RULES = (["> 0", "1"], ["> 10", "2"], ["> 20", "2"])

@@ -5,7 +5,7 @@ import subprocess
 import grpc
 import pytest
 from flowplane_engine import __version__
-from flowplane_engine.node.layout import FORMAT
+from flowplane_engine.storage.layout import FORMAT
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.cluster.client import Client
 from tests.cluster.load import Load

@@ -10,11 +10,11 @@ import grpc
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Incident
 from flowplane_engine.gateway import methods, partition_handlers
-from flowplane_engine.node.layout import Layout
 from flowplane_engine.node.node import Member
 from flowplane_engine.node.partition import Partition
 from flowplane_engine.rest import RestService
 from flowplane_engine.rpc import RpcServer
+from flowplane_engine.storage.layout import Layout
 from grpc_health.v1 import health_pb2_grpc
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto import gateway_pb2_grpc

@@ -14,10 +14,10 @@ from flowplane_engine.__main__ import main
 from flowplane_engine.log.client import Client, LogClient
 from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.stream import Log
-from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.partition import Partition
-from flowplane_engine.node.records import RecordWriter
-from flowplane_engine.node.snapshots import SnapshotFolder
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.records import RecordWriter
+from flowplane_engine.storage.snapshots import SnapshotFolder
 
 # Where the node is when the function is called, or when it returns.
 COMMIT_POINTS = {

@@ -8,7 +8,7 @@ import sys
 
 import grpc
 import pytest
-from flowplane_engine.node.layout import FORMAT
+from flowplane_engine.storage.layout import FORMAT
 from tests.dmn.build import DISCOUNT
 from tests.node.process import ROOT, run_command
 
@@ -247,7 +247,7 @@ def test_a_log_that_raises_the_format_too_far_is_refused_though_its_events_are_k
 
     node.launch(
         "-c",
-        "import flowplane_engine.node.replay as it; it.FORMAT = 2; import flowplane_engine.__main__ as m; m.main()",
+        "import flowplane_engine.storage.replay as it; it.FORMAT = 2; import flowplane_engine.__main__ as m; m.main()",
     )
 
     assert node.wait() == NEWER

@@ -1,7 +1,7 @@
 import asyncio
 from contextlib import suppress
 
-from flowplane_engine.tasks import cancel_all
+from flowplane_engine.support.tasks import cancel_all
 
 
 def test_a_task_that_swallows_a_cancellation_is_cancelled_again():

@@ -3,13 +3,13 @@
 import json
 from urllib.parse import urlencode
 
-from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.api.service import answer
-from flowplane_engine.view.parts import View
-from flowplane_engine.view.protocol import LogRange, Progress, Question, ViewSettings
-from flowplane_engine.view.store.database import open_database
-from flowplane_engine.view.store.projection import Projection
-from flowplane_engine.view.store.tallies import store_presence
+from flowplane_engine.contract.protocol import LogRange, Progress, Question, ViewSettings
+from flowplane_engine.projection.aggregates import store_presence
+from flowplane_engine.projection.database import open_database
+from flowplane_engine.projection.projection import Projection
+from flowplane_engine.storage.records import StoredBatch
+from flowplane_engine.view.app import View
+from flowplane_engine.view.dispatch import answer
 from tests.core.scenario import NOON, Scenario
 
 NO_FOLDER = ViewSettings("no/folder")

@@ -5,10 +5,10 @@ import time
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.alerts import deliveries
-from flowplane_engine.view.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
-from flowplane_engine.view.alerts.webhooks import Webhook
-from flowplane_engine.view.store.database import open_database
+from flowplane_engine.alerts import deliveries
+from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
+from flowplane_engine.alerts.webhooks import Webhook
+from flowplane_engine.projection.database import open_database
 from tests.view.receiver import NETWORK, Receiver
 
 OPENED = "alert.opened"

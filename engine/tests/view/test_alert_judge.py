@@ -3,10 +3,10 @@
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.alerts.judge import Judge
-from flowplane_engine.view.stalls.finder import MAX_STALLS
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens
-from flowplane_engine.view.store.database import clear_tables, open_database
+from flowplane_engine.alerts.evaluator import Judge
+from flowplane_engine.projection.database import clear_tables, open_database
+from flowplane_engine.stalls.finder import MAX_STALLS
+from flowplane_engine.stalls.stall import Reason, Stall, Tokens
 
 
 def stall(reason, subject="", tokens=None):

@@ -1,9 +1,9 @@
 """A condition is read as it is meant, or refused."""
 
 import pytest
-from flowplane_engine.view.api.conditions import InvalidCondition, parse_condition
-from flowplane_engine.view.api.service import answer
-from flowplane_engine.view.protocol import Question
+from flowplane_engine.contract.protocol import Question
+from flowplane_engine.queries.conditions import InvalidCondition, parse_condition
+from flowplane_engine.view.dispatch import answer
 from tests.bpmn.build import end, loop, process, service_task, start
 from tests.view.scenario import ViewScenario
 

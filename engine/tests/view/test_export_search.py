@@ -6,10 +6,10 @@ from datetime import UTC, datetime
 
 import httpx
 import pytest
-from flowplane_engine.view.exports import exporter
-from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.rows import records
-from flowplane_engine.view.store import retention
+from flowplane_engine.exports import exporter
+from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.exports.rows import records
+from flowplane_engine.projection import retention
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.rest.client import result_of

@@ -3,7 +3,7 @@
 from string import ascii_lowercase
 
 import pytest
-from flowplane_engine.view.stalls.error_messages import mask_values
+from flowplane_engine.stalls.error_messages import mask_values
 from tests.bpmn.build import end, process, service_task, start
 from tests.view.scenario import ViewScenario
 
@@ -45,7 +45,7 @@ def test_the_rarest_errors_share_a_stall():
 
 
 def test_a_flood_is_grouped_over_several_searches(monkeypatch):
-    monkeypatch.setattr("flowplane_engine.view.stalls.incidents._READ_AT_ONCE", 2)
+    monkeypatch.setattr("flowplane_engine.stalls.incidents._READ_AT_ONCE", 2)
     shop = fail(["Timeout"] * 3)
     counts = [(it["is_mixed"], it["count"], len(shop.keys(stall=it["id"]))) for it in shop.ask("stalls")["items"]]
     assert counts == [(False, 2, 2), (True, 1, 1)]

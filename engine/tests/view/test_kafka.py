@@ -5,10 +5,10 @@ import logging
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.kafka import connections
-from flowplane_engine.view.kafka.errors import BatchTooLarge, KafkaFailed
-from flowplane_engine.view.kafka.producer import OutgoingRecord, Producer
-from flowplane_engine.view.kafka.settings import KafkaSettings
+from flowplane_engine.connectors.kafka import connections
+from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
+from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
+from flowplane_engine.connectors.kafka.settings import KafkaSettings
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 

@@ -5,9 +5,9 @@ from aiokafka.codec import snappy_encode
 from aiokafka.record.default_records import DefaultRecordBatchBuilder
 from aiokafka.record.legacy_records import LegacyRecordBatchBuilder
 from aiokafka.record.util import calc_crc32c
-from flowplane_engine.view.kafka import batches
-from flowplane_engine.view.kafka.client import Partition
-from flowplane_engine.view.kafka.consumer import Fetched
+from flowplane_engine.connectors.kafka import batches
+from flowplane_engine.connectors.kafka.client import Partition
+from flowplane_engine.connectors.kafka.consumer import Fetched
 
 LIMIT = 100_000
 GZIP, SNAPPY, LZ4, ZSTD = 1, 2, 3, 4

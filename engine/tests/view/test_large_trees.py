@@ -3,11 +3,11 @@
 from types import SimpleNamespace
 
 import pytest
+from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.exports.rows.journal import RowJournal
+from flowplane_engine.exports.transitions.journal import TransitionJournal
+from flowplane_engine.projection.database import measure_bytes
 from flowplane_engine.view.disk_use import keep_within_disk
-from flowplane_engine.view.exports.rows.journal import RowJournal
-from flowplane_engine.view.exports.transitions.journal import TransitionJournal
-from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.store.database import measure_bytes
 from tests.bpmn import build as b
 from tests.core.growth import PAY, each
 from tests.view.scenario import ViewScenario

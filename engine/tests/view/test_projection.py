@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Incident, Job, PostponedStep
-from flowplane_engine.view.store.projection import OtherLog
+from flowplane_engine.projection.projection import OtherLog
 from tests.bpmn.build import end, process, service_task, start
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel

@@ -99,7 +99,7 @@ def numbers(shop, **filters):
 )
 @pytest.mark.parametrize("few", [1, 5000], ids=["walking", "sorting"])
 def test_instances_are_filtered(shop, filters, expected, few, monkeypatch):
-    monkeypatch.setattr("flowplane_engine.view.api.instances._FEW", few)
+    monkeypatch.setattr("flowplane_engine.queries.instances._FEW", few)
     assert numbers(shop, **filters) == expected
 
 
@@ -210,8 +210,8 @@ def test_bad_questions_are_refused(shop, path, parameters, status, text):
 
 def test_a_search_that_takes_too_long_is_ended(shop, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr("flowplane_engine.view.api.service._MAX_SECONDS", -1)
-        patch.setattr("flowplane_engine.view.api.service._STEPS_BETWEEN_CHECKS", 1)
+        patch.setattr("flowplane_engine.view.dispatch._MAX_SECONDS", -1)
+        patch.setattr("flowplane_engine.view.dispatch._STEPS_BETWEEN_CHECKS", 1)
         assert shop.request("instances").title == "TOO_BROAD"
     assert shop.keys()
 

@@ -1,7 +1,7 @@
 """History goes by age, outcome and size. What is running stays."""
 
-from flowplane_engine.view.store import retention
-from flowplane_engine.view.store.database import measure_bytes
+from flowplane_engine.projection import retention
+from flowplane_engine.projection.database import measure_bytes
 from tests.bpmn.build import end, process, service_task, start
 from tests.view.scenario import ViewScenario
 

@@ -3,8 +3,8 @@
 import pytest
 from benchmark.stall_cases import FAMILIES
 from benchmark.view.stalls import TUNING_SEEDS, judge
-from flowplane_engine.view.stalls.own_lag import find_own_lag
-from flowplane_engine.view.times import HOUR, MINUTE
+from flowplane_engine.stalls.own_lag import find_own_lag
+from flowplane_engine.support.times import HOUR, MINUTE
 from tests.bpmn.build import catch, end, message, process, service_task, start, timer, user_task
 from tests.core.scenario import NOON
 from tests.view.scenario import ViewScenario, run_for_a_while

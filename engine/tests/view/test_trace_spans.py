@@ -6,13 +6,13 @@ from email.utils import formatdate
 
 import pytest
 from flowplane_engine.core.tracing import Tracer
-from flowplane_engine.view.exports import exporter
-from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.traces import collector
-from flowplane_engine.view.exports.traces.feed import PAGE_SPANS, SpanFeed
-from flowplane_engine.view.store import retention
-from flowplane_engine.view.store.database import TRACE_TABLES
-from flowplane_engine.view.store.traces import MAX_NOTED_ATTEMPTS
+from flowplane_engine.exports import exporter
+from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.exports.traces import collector
+from flowplane_engine.exports.traces.feed import PAGE_SPANS, SpanFeed
+from flowplane_engine.projection import retention
+from flowplane_engine.projection.database import TRACE_TABLES
+from flowplane_engine.projection.traces import MAX_NOTED_ATTEMPTS
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceResponse
 from tests.bpmn import build
 from tests.bpmn.build import end, process, service_task, start, task

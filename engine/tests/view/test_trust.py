@@ -8,7 +8,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from flowplane_engine.trust import make_client_context
+from flowplane_engine.support.trust import make_client_context
 
 
 def issue(subject, key, authority_key, extension):

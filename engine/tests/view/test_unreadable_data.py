@@ -4,8 +4,8 @@ import json
 import time
 
 import pytest
-from flowplane_engine.view.damaged_files import find_damaged_files, release_damaged_view, set_view_aside
-from flowplane_engine.view.protocol import ViewSettings
+from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.settings.damaged_files import find_damaged_files, release_damaged_view, set_view_aside
 from tests.bpmn.build import end, process, start
 from tests.view.scenario import ViewScenario
 

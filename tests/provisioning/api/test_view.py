@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.django_db, pytest.mark.engine]
 
 ROUTES = [
     route
-    for file in sorted(SOURCE.glob("flowplane_engine/view/api/*.py"))
+    for file in sorted(SOURCE.glob("flowplane_engine/queries/*.py"))
     for route in re.findall(r'"((?:GET|POST|PUT|DELETE) [^"]+)": _', file.read_text())
 ]
 DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"

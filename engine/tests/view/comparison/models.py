@@ -3,10 +3,10 @@
 import re
 from itertools import pairwise
 
-from flowplane_engine.view.monitors.comparison.job import Cases, Variant
-from flowplane_engine.view.monitors.comparison.model import read_model
-from flowplane_engine.view.monitors.comparison.report import compare
-from flowplane_engine.view.monitors.names import Activity
+from flowplane_engine.monitors.comparison.job import Cases, Variant
+from flowplane_engine.monitors.comparison.model import read_model
+from flowplane_engine.monitors.comparison.report import compare
+from flowplane_engine.monitors.names import Activity
 
 KINDS = {"start": "startEvent", "end": "endEvent", "xor": "exclusiveGateway", "and": "parallelGateway"}
 

@@ -4,11 +4,11 @@ import codecs
 from pathlib import Path
 
 import pytest
-from flowplane_engine.view.monitors.comparison.job import Cases, Variant
-from flowplane_engine.view.monitors.comparison.matching import Matcher
-from flowplane_engine.view.monitors.comparison.model import Element, ModelError, read_model
-from flowplane_engine.view.monitors.comparison.report import compare
-from flowplane_engine.view.monitors.names import Activity
+from flowplane_engine.monitors.comparison.job import Cases, Variant
+from flowplane_engine.monitors.comparison.matching import Matcher
+from flowplane_engine.monitors.comparison.model import Element, ModelError, read_model
+from flowplane_engine.monitors.comparison.report import compare
+from flowplane_engine.monitors.names import Activity
 from tests.view.comparison.models import compare_cases, definitions, element, event, flows, model
 
 ORDER = (Path(__file__).parents[4] / "examples/monitoring/order.bpmn").read_text()

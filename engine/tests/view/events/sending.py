@@ -3,8 +3,8 @@
 import asyncio
 import json
 
-from flowplane_engine.view.api.service import answer_events
-from flowplane_engine.view.protocol import Question
+from flowplane_engine.contract.protocol import Question
+from flowplane_engine.view.dispatch import answer_events
 from tests.cluster.client import wait_until
 
 

@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 import pytest
 from cloudevents.core.bindings import kafka
 from cloudevents.core.v1.event import CloudEvent
-from flowplane_engine.view.events.cloudevents import InvalidEvent, TooLarge, read_events
-from flowplane_engine.view.times import to_ms
+from flowplane_engine.events.cloudevents import InvalidEvent, TooLarge, read_events
+from flowplane_engine.support.times import to_ms
 from tests.view.events.sending import event
 
 HALF_PAST_NINE = to_ms(datetime(2026, 3, 1, 9, 30, tzinfo=UTC))

@@ -9,7 +9,7 @@ import httpx
 import pytest
 from cloudevents.core.bindings import http
 from cloudevents.core.v1.event import CloudEvent
-from flowplane_engine.view.protocol import EVENTS_FILE
+from flowplane_engine.contract.protocol import EVENTS_FILE
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, ROOT, NodeProcess, suspend
 from tests.node.small_disk import mounted

@@ -5,12 +5,12 @@ import json
 from collections import defaultdict
 
 from cloudevents.core.formats.json import JSONFormat
+from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.core import events as e
-from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.exports.exports import Exports
-from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.store.database import clear_tables
-from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.exports.exports import Exports
+from flowplane_engine.projection.database import clear_tables
+from flowplane_engine.projection.projection import Projection
+from flowplane_engine.storage.records import StoredBatch
 from msgspec.structs import replace
 from tests.bpmn.build import end, process, service_task, start
 from tests.view.scenario import ViewScenario

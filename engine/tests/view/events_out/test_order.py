@@ -4,11 +4,11 @@ import json
 from random import Random
 
 import pytest
-from flowplane_engine.view.exports.destination import ExportFailed
-from flowplane_engine.view.exports.events.export import EventsExport
-from flowplane_engine.view.exports.events.sender import Sender
-from flowplane_engine.view.exports.transitions import feed
-from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.exports.events.export import EventsExport
+from flowplane_engine.exports.events.sender import Sender
+from flowplane_engine.exports.transitions import feed
+from flowplane_engine.projection.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
 from tests.seeds import seeds

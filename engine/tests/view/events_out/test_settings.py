@@ -6,7 +6,7 @@ import sys
 from contextlib import closing
 
 import pytest
-from flowplane_engine.view.store.database import open_database
+from flowplane_engine.projection.database import open_database
 
 URL = {"url": "https://receiver.test/hidden"}
 KAFKA = {"kafka": {"bootstrap_servers": "kafka.test"}, "topic": "orders"}

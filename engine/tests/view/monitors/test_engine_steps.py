@@ -2,9 +2,9 @@
 
 import pytest
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.node.records import StoredBatch
-from flowplane_engine.view.store.database import clear_tables
-from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.projection.database import clear_tables
+from flowplane_engine.projection.projection import Projection
+from flowplane_engine.storage.records import StoredBatch
 from tests.bpmn.build import boundary, call, compensation, end, exclusive, process, service_task, start, subprocess
 from tests.view.monitors.scenario import MonitorScenario
 

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from flowplane_engine.view.times import to_datetime
+from flowplane_engine.support.times import to_datetime
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.rest.client import result_of

@@ -3,10 +3,10 @@
 import asyncio
 from collections import Counter
 
-from flowplane_engine.view.exports.exports import Exports
-from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.store.database import clear_tables
-from flowplane_engine.view.store.projection import Projection
+from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.exports.exports import Exports
+from flowplane_engine.projection.database import clear_tables
+from flowplane_engine.projection.projection import Projection
 from msgspec.structs import replace
 from tests.bpmn.build import end, process, service_task, start
 from tests.view.receiver import NETWORK

@@ -2,11 +2,11 @@
 
 import pytest
 from aiokafka.admin import NewTopic
-from flowplane_engine.view.kafka.metadata import TopicsRequest
-from flowplane_engine.view.sources.formats import explain_format
-from flowplane_engine.view.sources.losses import Skipping
-from flowplane_engine.view.sources.records import _read_key
-from flowplane_engine.view.times import DAY, HOUR
+from flowplane_engine.connectors.kafka.metadata import TopicsRequest
+from flowplane_engine.sources.formats import explain_format
+from flowplane_engine.sources.losses import Skipping
+from flowplane_engine.sources.records import _read_key
+from flowplane_engine.support.times import DAY, HOUR
 from tests.cluster.client import wait_until
 from tests.node.process import suspend
 from tests.view.client import find_view

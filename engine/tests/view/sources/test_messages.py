@@ -4,10 +4,10 @@ import base64
 import json
 
 import pytest
-from flowplane_engine.view.kafka.client import Partition
-from flowplane_engine.view.kafka.consumer import Record
-from flowplane_engine.view.sources.records import Unusable, to_messages
-from flowplane_engine.view.sources.source import MessageRule
+from flowplane_engine.connectors.kafka.client import Partition
+from flowplane_engine.connectors.kafka.consumer import Record
+from flowplane_engine.sources.records import Unusable, to_messages
+from flowplane_engine.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, message, process, receive_task, service_task, start
 from tests.cluster.client import wait_until

@@ -5,13 +5,13 @@ import json
 import time
 
 import pytest
-from flowplane_engine.view.channel import ChannelClosed
-from flowplane_engine.view.kafka.client import Partition
-from flowplane_engine.view.kafka.consumer import Record
-from flowplane_engine.view.protocol import ViewSettings
-from flowplane_engine.view.sources.kinds import EventReader, MessageReader
-from flowplane_engine.view.sources.reader import Page
-from flowplane_engine.view.sources.sources import Surroundings
+from flowplane_engine.connectors.kafka.client import Partition
+from flowplane_engine.connectors.kafka.consumer import Record
+from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.sources.kinds import EventReader, MessageReader
+from flowplane_engine.sources.reader import Page
+from flowplane_engine.sources.sources import Surroundings
+from flowplane_engine.support.channel import ChannelClosed
 from tests.view.scenario import ViewScenario
 from tests.view.sources.reading import event
 

@@ -1,0 +1,116 @@
+"""Looks for stalls at intervals, and tells the webhooks about the alerts that open and close."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.alerts.deliveries import Deliveries
+from flowplane_engine.alerts.evaluator import Judge
+from flowplane_engine.alerts.webhooks import Webhook
+from flowplane_engine.contract.protocol import WEBHOOKS_FILE
+from flowplane_engine.projection.database import transaction
+from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.support.times import to_ms
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.stalls.stall import Stall
+
+# This is the view's only regular search. Lists mark their stuck tokens by its result.
+_MAX_INTERVAL_SECONDS: Final = 10.0
+_LOOKS_PER_DELAY: Final = 4
+_DELETION_SECONDS: Final = 3600.0
+
+
+class Alerts:
+    """The alerts, the webhooks by their ids, and their deliveries."""
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        settings: ViewSettings,
+        find_stalls: Callable[[int | None], list[Stall]],
+        list_unjudged: Callable[[], list[str]],
+    ) -> None:
+        """`list_unjudged` returns the monitors that cannot tell now which cases are stuck."""
+        self.file = EntryFile(Path(settings.data) / WEBHOOKS_FILE, Webhook)
+        self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
+        self.judge = Judge(database, settings.alert_delay_seconds, list_unjudged)
+        self.deliveries = Deliveries(database, settings.networks)
+        self.webhooks = {webhook.id: webhook for webhook in self.file.entries}
+        self._database = database
+        self._follower = follower
+        self._find_stalls = find_stalls
+        self._senders: dict[str, asyncio.Task[None]] = {}
+        self._have_changed = asyncio.Event()
+
+    def add_webhook(self, webhook: Webhook) -> None:
+        """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
+        self._store({**self.webhooks, webhook.id: webhook})
+        with transaction(self._database):
+            self._announce(self.judge.list_open().values(), [webhook])
+
+    def delete_webhook(self, webhook_id: str) -> None:
+        """Delete a webhook with its queue and log. Raises `OSError`."""
+        self._store({key: webhook for key, webhook in self.webhooks.items() if key != webhook_id})
+        if sender := self._senders.pop(webhook_id, None):
+            sender.cancel()
+        self.deliveries.delete_old(self._list_owners() - {webhook_id})
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        await asyncio.gather(self._watch(), self._deliver(), self._delete_old())
+
+    def _list_owners(self) -> set[str]:
+        """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""
+        return {*self.webhooks, *(() if self.file.is_complete else self.deliveries.list_webhooks())}
+
+    def _store(self, webhooks: dict[str, Webhook]) -> None:
+        self.file.write(list(webhooks.values()))
+        self.webhooks = webhooks
+        self._have_changed.set()
+
+    async def _watch(self) -> None:
+        follower = self._follower
+        while True:
+            await asyncio.sleep(self._interval_seconds)
+            is_complete = follower.progress.is_current and follower.is_complete
+            stalls = self._find_stalls(follower.as_of if is_complete else None)
+            # One transaction, so that no alert changes without its messages.
+            with transaction(self._database):
+                changed = self.judge.judge(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+                self._announce(changed, list(self.webhooks.values()))
+
+    def _announce(self, alerts: Iterable[int], webhooks: list[Webhook]) -> None:
+        for alert in map(self.judge.describe, alerts):
+            kind = "alert.closed" if alert["closed_at"] else "alert.opened"
+            for webhook in webhooks:
+                if webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
+                    self.deliveries.add(webhook, kind, to_ms(alert["closed_at"] or alert["opened_at"]), alert)
+
+    async def _deliver(self) -> None:
+        """Give each webhook a task, so that a slow receiver holds up no other."""
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                while True:
+                    self._have_changed.clear()
+                    for key in self.webhooks.keys() - self._senders.keys():
+                        self._senders[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
+                    await self._have_changed.wait()
+        except ExceptionGroup as group:
+            # The process tells a damaged file by the error itself.
+            raise group.exceptions[0] from None
+
+    async def _delete_old(self) -> None:
+        while True:
+            self.deliveries.delete_old(self._list_owners())
+            self.judge.delete_old(self._follower.progress.now)
+            await asyncio.sleep(_DELETION_SECONDS)

@@ -1,0 +1,164 @@
+"""Each webhook's queue, which is also its log. It is stored, so a restart continues it."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.alerts.webhooks import MAX_WEBHOOKS
+from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.outbound.signatures import sign
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.times import DAY, MINUTE, SECOND, to_datetime
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Collection, Sequence
+
+    from flowplane_engine.alerts.webhooks import Webhook
+    from flowplane_engine.outbound.https import HttpsClient
+
+logger = logging.getLogger(__name__)
+
+TEST: Final = "webhook.test"
+MAX_PENDING: Final = 500
+MAX_LOGGED: Final = 500
+FIRST_RETRY_MS: Final = 5 * SECOND
+_MAX_RETRY_MS: Final = 15 * MINUTE
+_PATIENCE_MS: Final = DAY
+# A receiver that rejects one message may take the next, which waits behind it.
+_MAX_REJECTIONS: Final = 5
+_TEMPORARY: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
+_KEPT_MS: Final = 30 * DAY
+_PAUSE_SECONDS: Final = 0.1
+_TIMEOUT_SECONDS: Final = 15.0
+
+# The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
+# machine's, by which a receiver checks the signature.
+_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS deliveries (id INTEGER PRIMARY KEY AUTOINCREMENT, webhook TEXT, message_id TEXT, type TEXT,
+    alert INT, created_at INT, due_at INT, state TEXT DEFAULT 'pending', attempts INT DEFAULT 0,
+    rejections INT DEFAULT 0, attempted_at INT, status INT, error TEXT, body BLOB);
+CREATE INDEX IF NOT EXISTS deliveries_by_webhook ON deliveries (webhook, state);
+"""
+_ADD: Final = """
+INSERT INTO deliveries (webhook, message_id, type, alert, body, created_at, due_at) VALUES (?, ?, ?, ?, ?, ?, ?)"""
+_DROP: Final = """
+UPDATE deliveries SET state = 'failed', due_at = NULL, error = 'The queue was full, so this message was dropped.'
+WHERE id IN (SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER BY id DESC LIMIT -1 OFFSET ?)"""
+_FORGET: Final = """
+DELETE FROM deliveries
+WHERE id IN (SELECT id FROM deliveries WHERE webhook = ? AND state != 'pending' ORDER BY id DESC LIMIT -1 OFFSET ?)"""
+# Somebody waits for a test, so it goes first.
+_NEXT: Final = f"""
+SELECT id, due_at FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER BY type != '{TEST}', id LIMIT 1"""
+
+
+class Deliveries:
+    """Sends each webhook's messages in order, at least once."""
+
+    def __init__(self, database: sqlite3.Connection, networks: Sequence[str]) -> None:
+        """`networks` are allowed although they are not public."""
+        database.executescript(_TABLES)
+        self._database = database
+        self._networks = networks
+        self._client: HttpsClient | None = None
+        self._has_work: dict[str, asyncio.Event] = {}
+
+    def add(self, webhook: Webhook, kind: str, time: int, alert: dict[str, Any] | None = None) -> int:
+        """Queue a message about something that happened at this time, and return the delivery's id."""
+        data = {"webhook": {"id": webhook.id, "name": webhook.name}, "alert": alert}
+        body = msgspec.json.encode({"type": kind, "timestamp": to_datetime(time), "data": data})
+        return self._queue(webhook.id, f"msg_{secrets.token_hex(16)}", kind, alert["id"] if alert else None, body)
+
+    def replay(self, delivery: int) -> int:
+        """Queue a message again unless it is still pending, end its queue's pause, and return the pending delivery."""
+        query = "SELECT state, webhook, message_id, type, alert, body FROM deliveries WHERE id = ?"
+        state, webhook_id, *message = self._database.execute(query, (delivery,)).fetchone()
+        query = "UPDATE deliveries SET due_at = ? WHERE webhook = ? AND state = 'pending'"
+        self._database.execute(query, (read_wall_ms(), webhook_id))
+        self._wake(webhook_id)
+        return delivery if state == "pending" else self._queue(webhook_id, *message)
+
+    def list_webhooks(self) -> list[str]:
+        """Return the ids of the webhooks that have deliveries."""
+        return [webhook_id for (webhook_id,) in self._database.execute("SELECT DISTINCT webhook FROM deliveries")]
+
+    def delete_old(self, webhook_ids: Collection[str]) -> None:
+        """Delete old deliveries, and those of all other webhooks."""
+        self._has_work = {key: event for key, event in self._has_work.items() if key in webhook_ids}
+        others = f"webhook NOT IN ({', '.join('?' * len(webhook_ids))})"
+        values = *webhook_ids, read_wall_ms() - _KEPT_MS
+        self._database.execute(f"DELETE FROM deliveries WHERE {others} OR created_at < ?", values)
+
+    async def run(self, webhook: Webhook) -> None:
+        """Work through a webhook's queue until this is cancelled."""
+        has_work = self._has_work[webhook.id] = asyncio.Event()
+        while True:
+            has_work.clear()
+            if (found := self._database.execute(_NEXT, (webhook.id,)).fetchone()) is None:
+                await has_work.wait()
+            # A longer wait means that the clock has jumped backwards.
+            elif 0 < (wait_ms := found[1] - read_wall_ms()) <= _MAX_RETRY_MS:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(wait_ms / SECOND):
+                        await has_work.wait()
+            else:
+                self._record(webhook, found[0], *await self._send(webhook, found[0]))
+                await asyncio.sleep(_PAUSE_SECONDS)
+
+    def _queue(self, webhook_id: str, *message: object) -> int:
+        now = read_wall_ms()
+        delivery = self._database.execute(_ADD, (webhook_id, *message, now, now)).lastrowid
+        if self._database.execute(_DROP, (webhook_id, MAX_PENDING)).rowcount:
+            self._database.execute(_FORGET, (webhook_id, MAX_LOGGED))
+        self._wake(webhook_id)
+        assert delivery is not None
+        return delivery
+
+    def _wake(self, webhook_id: str) -> None:
+        if webhook_id in self._has_work:
+            self._has_work[webhook_id].set()
+
+    async def _send(self, webhook: Webhook, delivery: int) -> tuple[int | None, str | None]:
+        """Return the receiver's status, and what went wrong."""
+        # Only views that send something pay for HTTP and the trusted certificates.
+        from flowplane_engine.outbound.https import HttpsClient, NoResponse, describe_refusal  # noqa: PLC0415
+
+        self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
+        query = "SELECT message_id, body FROM deliveries WHERE id = ?"
+        message_id, body = self._database.execute(query, (delivery,)).fetchone()
+        headers = {"content-type": "application/json"} | sign(
+            webhook.secret, message_id, read_wall_ms() // SECOND, body
+        )
+        try:
+            status, _ = await self._client.request("POST", parse_url(webhook.url), headers, body)
+        except NoResponse as error:
+            return None, str(error)
+        return status, describe_refusal(status)
+
+    def _record(self, webhook: Webhook, delivery: int, status: int | None, error: str | None) -> None:
+        query = "SELECT type, created_at, attempts + 1, rejections, state FROM deliveries WHERE id = ?"
+        # It may have been dropped from a full queue meanwhile.
+        if (found := self._database.execute(query, (delivery,)).fetchone()) is None:
+            return
+        (kind, created_at, attempts, rejections, state), now = found, read_wall_ms()
+        rejections += bool(error and status and status < HTTPStatus.INTERNAL_SERVER_ERROR and status not in _TEMPORARY)
+        if error is None:
+            state = "succeeded"
+        elif kind == TEST or rejections >= _MAX_REJECTIONS or now - created_at >= _PATIENCE_MS:
+            state = "failed"
+            logger.warning("delivery_failed webhook=%s status=%s attempts=%d", webhook.id, status, attempts)
+        due_at = now + min(FIRST_RETRY_MS * 2 ** (attempts - 1), _MAX_RETRY_MS) if state == "pending" else None
+        self._database.execute(
+            "UPDATE deliveries SET (state, due_at, attempts, rejections, attempted_at, status, error) "
+            "= (?, ?, ?, ?, ?, ?, ?) WHERE id = ?",
+            (state, due_at, attempts, rejections, now, status, error, delivery),
+        )
+        self._database.execute(_FORGET, (webhook.id, MAX_LOGGED))

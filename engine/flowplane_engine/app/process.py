@@ -1,0 +1,166 @@
+"""The node process: its client and management servers, and its shutdown."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.app.control_routes import ControlRoutes
+from flowplane_engine.app.status import NodeStatus
+from flowplane_engine.app.view_host import ViewHost
+from flowplane_engine.app.view_routes import ViewRoutes
+from flowplane_engine.backup.archiving import Archiver
+from flowplane_engine.backup.routes import BackupRoutes
+from flowplane_engine.backup.writer import BackupWriter
+from flowplane_engine.gateway import methods, node_handlers
+from flowplane_engine.node.capacity import Capacity
+from flowplane_engine.node.management import ManagementServer
+from flowplane_engine.node.single import SingleNode
+from flowplane_engine.rest import RestService
+from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
+from flowplane_engine.storage.disk import DataDisk
+from flowplane_engine.storage.versions import DataVersions
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from flowplane_engine.gateway.access import TokenVerifier
+    from flowplane_engine.log.server import PrivateLogServer
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.folder import DataFolder
+
+logger = logging.getLogger(__name__)
+
+_GRACE_SECONDS: Final = 2.0
+_READY_POLL_SECONDS: Final = 0.05
+_CUT_OFF_CHECK_SECONDS: Final = 3.0
+
+
+async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
+    """Run the node until SIGTERM or SIGINT. A single node gets its log server, which is starting already.
+
+    Raises:
+        CannotRun: it cannot start, or its data cannot be read.
+    """
+    versions = DataVersions(folder.path)
+    node = _make_node(settings, folder, versions, log_server)
+    writer = BackupWriter(node, versions, settings.store, writes_points=bool(settings.archive_interval_seconds))
+    backups = BackupRoutes(node, writer, versions, settings)
+    archiver = Archiver(node, writer, settings.archive_interval_seconds)
+    verifier, handlers = _make_verifier(settings), node_handlers(node)
+    authorize = verifier.authorize if verifier else None
+    view = ViewHost(node, settings, versions.current, RestService(handlers, node).route)
+    handlers = view.sightings.watch(handlers) if settings.has_view else handlers
+    status = NodeStatus(node, versions, archiver, view)
+    management = ManagementServer({**status.routes, **backups.routes, **node.routes})
+    rest = RestService(handlers, node, authorize)
+    http = ViewRoutes(
+        view,
+        ControlRoutes(node, handlers),
+        node,
+        verifier.read_scopes if verifier else None,
+        find_archived_ends=archiver.find_archived_ends,
+        otherwise=rest.route,
+    )
+    server = RpcServer(methods(handlers, node, authorize), http.route)
+    certificate = _read_certificate(settings)
+    await management.start(settings.management)
+    if not settings.shares_port:
+        await _listen(server, node, settings, certificate)
+    running = asyncio.create_task(node.run())
+    stopped = _watch_for_end(running)
+    archiver.start()
+    releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
+    viewing = asyncio.create_task(view.run())
+    try:
+        # Connections to a shared port must go to the nodes that can answer them.
+        while settings.shares_port and not server.port and not stopped.is_set():
+            if node.is_ready:
+                await _listen(server, node, settings, certificate)
+            await asyncio.sleep(_READY_POLL_SECONDS)
+        await stopped.wait()
+    finally:
+        releasing.cancel()
+        node.end_job_waits()
+        await server.stop(_GRACE_SECONDS)
+        viewing.cancel()
+        await asyncio.wait([viewing])
+        backups.cancel()
+        await archiver.stop()
+        node.stop()
+        await running
+        management.stop()
+
+
+def _make_node(
+    settings: Settings, folder: DataFolder, versions: DataVersions, log_server: PrivateLogServer | None
+) -> Node:
+    capacity = Capacity(
+        DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
+    )
+    if log_server is not None:
+        return SingleNode(folder, log_server, capacity)
+    # Import lazily to save memory on single nodes.
+    from flowplane_engine.cluster.node import ClusterNode  # noqa: PLC0415
+
+    return ClusterNode(settings, folder, versions.current, capacity)
+
+
+async def _listen(server: RpcServer, node: Node, settings: Settings, certificate: CertificateFiles | None) -> None:
+    listen, advertise = settings.listen, settings.advertise
+    try:
+        await server.start(listen.host, listen.port, certificate, shares_port=settings.shares_port)
+    except OSError as error:
+        raise CannotRun(Problem.ADDRESS_NOT_AVAILABLE, f"Cannot listen on {listen}: {error.strerror}.") from error
+    node.address = (advertise.host, advertise.port) if advertise else (listen.host, server.port)
+    logger.info(
+        "listening address=%s:%d tls=%s tokens=%s",
+        listen.host,
+        server.port,
+        "on" if settings.tls_key else "off",
+        "on" if settings.token_keys else "off",
+    )
+
+
+async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
+    """Make clients reconnect. They retry on the connection that they have, and a load balancer moves only new ones."""
+    while node.layout.is_cluster:
+        await asyncio.sleep(_CUT_OFF_CHECK_SECONDS)
+        if node.is_cut_off:
+            server.drain_connections()
+            node.ready_jobs.end_current_waits()
+
+
+def _watch_for_end(running: asyncio.Task[None]) -> asyncio.Event:
+    """Return an event that a stop signal or the node's exit sets."""
+    stopped = asyncio.Event()
+    running.add_done_callback(lambda _: stopped.set())
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+    return stopped
+
+
+def _read_certificate(settings: Settings) -> CertificateFiles | None:
+    """Return the server certificate, or None without TLS."""
+    if settings.tls_certificate is None or settings.tls_key is None:
+        return None
+    try:
+        return CertificateFiles(settings.tls_certificate, settings.tls_key)
+    except CertificateError as error:
+        raise CannotRun(Problem.INVALID_SETTING, f"The TLS certificate cannot be used: {error}") from error
+
+
+def _make_verifier(settings: Settings) -> TokenVerifier | None:
+    """Return the access token check, or None if authentication is off."""
+    if settings.token_keys is None:
+        return None
+    # Import lazily to save memory on nodes without authentication.
+    from flowplane_engine.gateway.access import TokenVerifier  # noqa: PLC0415
+    from flowplane_engine.gateway.token_keys import InvalidKeyFile  # noqa: PLC0415
+
+    try:
+        return TokenVerifier(settings.token_keys, settings.audience)
+    except InvalidKeyFile as error:
+        raise CannotRun(Problem.INVALID_SETTING, str(error)) from error

@@ -1,0 +1,91 @@
+"""Locks the data folder at startup and activates the requested data for a restore, upgrade or rollback."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from flowplane_engine import __version__
+from flowplane_engine.storage.folder import explaining_errors
+from flowplane_engine.storage.versions import DataVersions, Origin
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.folder import DataFolder
+
+logger = logging.getLogger(__name__)
+
+
+def open_data(folder: DataFolder, settings: Settings) -> None:
+    """Prepare the folder for the node. If this is killed at any point, the next run reaches the same result.
+
+    Raises:
+        CannotRun: it cannot be done. No data was lost.
+    """
+    versions = DataVersions(folder.path)
+    with explaining_errors(folder.path):
+        folder.lock()
+        versions.recover()
+        # In a cluster the other nodes have the data, and this node copies it.
+        if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
+            message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
+            raise CannotRun(Problem.DATA_DAMAGED, message)
+        if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
+            _forget_unreadable_origin(folder, versions)
+        if settings.origin is not None and not versions.current.is_same_data(settings.origin):
+            _change_data(versions, settings, settings.origin)
+        if versions.current.release != __version__:
+            _change_release(folder, versions, settings)
+        folder.open()
+
+
+def _forget_unreadable_origin(folder: DataFolder, versions: DataVersions) -> None:
+    """Treat data without a readable origin and format as timeline 0, so that a restore moves it to `previous/`.
+
+    With only one of them damaged the rest may be fine, and restore options that were left set must not replace it.
+    """
+    try:
+        _ = versions.current
+    except CannotRun:
+        if folder.has_damaged_format:
+            Origin().write(folder.path)
+
+
+def _change_data(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+    if kept := versions.find_previous(requested):
+        versions.switch_to(kept[0])
+        logger.info("previous_data_taken epoch=%d", requested.timeline)
+    elif versions.is_past(requested):
+        current = versions.current
+        raise CannotRun(
+            Problem.DATA_NOT_KEPT,
+            f"The data in {settings.data} is on timeline {current.timeline}, from the backup {current.backup}. The "
+            "requested data is not kept there, and a restore needs a higher --data-epoch.",
+        )
+    else:
+        # An ordinary start loads these while the log server starts.
+        import uvloop  # noqa: PLC0415
+
+        from flowplane_engine.backup.restoring import restore  # noqa: PLC0415
+
+        uvloop.run(restore(versions, settings, requested))
+
+
+def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    current = versions.current
+    if current.is_of_later_release:
+        # Once the later release has served, only its data has all acknowledged commands. The copy is the last resort.
+        copies = [copy for copy in versions.find_previous(current) if not Origin.read(copy).is_of_later_release]
+        if copies and (folder.is_unproven or folder.has_later_format):
+            versions.switch_to(copies[0])
+            logger.info("copy_from_before_taken release=%s", current.release)
+        folder.check_format()
+    elif not versions.is_empty and not folder.layout.is_cluster:
+        # A cluster keeps no copy: a log server that went back to one would forget its votes and acknowledgements.
+        folder.check_layout()
+        versions.keep_copy(settings.disk_reserve_bytes)
+        folder.mark_unproven()
+        logger.info("copy_kept release=%s", current.release)
+    replace(current, release=__version__).write(folder.path)

@@ -1,0 +1,84 @@
+"""Passes the requests below /view/v1 on to the view, with the scopes of their tokens, and lists the nodes."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.app.control_routes import NO_STORE, PREFIX, ControlRoutes
+from flowplane_engine.contract.protocol import Question
+from flowplane_engine.rest.service import check_access
+from flowplane_engine.rpc.http import HttpError, HttpResponse
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.app.view_host import ViewHost
+    from flowplane_engine.gateway.cluster import Topology
+    from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
+
+_RETRY_SOON: Final = (("retry-after", "1"),)
+
+
+class ViewRoutes:
+    """Serves the view beside another service."""
+
+    def __init__(
+        self,
+        view: ViewHost,
+        controls: ControlRoutes,
+        topology: Topology,
+        read_scopes: Callable[[str], frozenset[str] | None] | None,
+        *,
+        find_archived_ends: Callable[[], Awaitable[list[int] | None]],
+        otherwise: HttpService,
+    ) -> None:
+        """`read_scopes` checks the authorization header; None allows all."""
+        self._view = view
+        self._controls = controls
+        self._topology = topology
+        self._read_scopes = read_scopes
+        self._find_archived_ends = find_archived_ends
+        self._otherwise = otherwise
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        if not head.target.startswith(PREFIX):
+            return self._otherwise(head)
+        scopes = check_access(head, self._read_scopes)
+        if (head.method, head.target) == ("GET", f"{PREFIX}nodes"):
+            return self._list_nodes
+        if (head.method, head.target) == ("GET", f"{PREFIX}archive"):
+            return self._describe_archive
+        return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
+
+    async def _list_nodes(self, _body: bytes) -> HttpResponse:
+        """Each node answers this itself, because it matters most while the view's node is down."""
+        topology = self._topology
+        partitions = topology.layout.partition_ids
+        nodes = [
+            {"id": member.node_id, "leads": [it for it in partitions if topology.find_leader(it) == member.node_id]}
+            for member in topology.members
+        ]
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
+
+    async def _describe_archive(self, _body: bytes) -> HttpResponse:
+        answer = {"archived_ends": await self._find_archived_ends()}
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(answer), headers=NO_STORE)
+
+    async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
+        method = "GET" if head.method == "HEAD" else head.method
+        question = Question(method, head.target.removeprefix(PREFIX), body, scopes)
+        question.content_type, question.event_headers = head.content_type, head.event_headers
+        try:
+            answer = await self._view.ask(question)
+        except HttpError as error:
+            return error.describe(head.target)
+        if answer.detail:
+            status = HTTPStatus(answer.status)
+            headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
+            return HttpError(status, answer.detail, title=answer.title, headers=headers).describe(head.target)
+        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=NO_STORE)

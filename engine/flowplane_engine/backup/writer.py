@@ -1,0 +1,255 @@
+"""Writes backups and restore points while the node keeps serving.
+
+Both continue the newest chain in the store with the log records since. A new chain begins with snapshots, if this
+node's logs do not continue that chain, or if restoring it would take much longer than restoring snapshots.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+import shutil
+import zlib
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from msgspec import structs
+
+from flowplane_engine import __version__
+from flowplane_engine.backup.contents import (
+    BACKUP_FORMAT,
+    MANIFEST,
+    Chain,
+    Counts,
+    Manifest,
+    PartitionContent,
+    Reason,
+    TransferFailed,
+    file_names,
+)
+from flowplane_engine.backup.counts import count_running
+from flowplane_engine.backup.transfer import Append, FindNewest, Transfer
+from flowplane_engine.log import frames
+from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.snapshotting import SnapshotFailed
+from flowplane_engine.storage.backup_location import to_datetime
+from flowplane_engine.storage.disk import FULL_BYTES
+from flowplane_engine.support.clock import read_wall_ms
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.storage.backup_location import StoreSettings
+    from flowplane_engine.storage.versions import DataVersions
+
+logger = logging.getLogger(__name__)
+
+# A chain may have as much log as snapshots, but at least this, which takes a few seconds to replay.
+MIN_CHAIN_LOG_BYTES: Final = 32 * 1024 * 1024
+MAX_CHAIN_SEGMENTS: Final = 1440
+# A chain can only be deleted from its end, so this is how long data can outlive a retention.
+MAX_CHAIN_MS: Final = 7 * 24 * 3_600_000
+_MAX_COUNTS: Final = 1440
+
+_EXPORT_ERRORS: Final = (Unavailable, SnapshotFailed, LogDamaged, LogUnavailable)
+# Together these outlast an election of the log servers.
+_CLUSTER_RETRIES: Final = 8
+_RETRY_SECONDS: Final = 2.0
+
+
+class _Cut(NamedTuple):
+    """The positions of the logs that cover every command acknowledged before `time`."""
+
+    time: int
+    ends: dict[int, int]
+
+
+class BackupWriter:
+    """Writes one backup or restore point at a time."""
+
+    def __init__(self, node: Node, versions: DataVersions, store: StoreSettings | None, *, writes_points: bool) -> None:
+        self._last_written: Manifest | None = None
+        self._node = node
+        self._versions = versions
+        self._store = store
+        self._writes_points = writes_points
+        self._counts: list[Counts] = []
+        self._writing = asyncio.Lock()
+
+    def count(self, time: int) -> None:
+        """Count what is running now, for the next manifest."""
+        states = [replica.state for replica in self._node.replicas.values()]
+        self._counts = [*self._counts[1 - _MAX_COUNTS :], count_running(states, time)]
+
+    async def take_backup(self, number: int) -> None:
+        """Back up everything that has been acknowledged so far.
+
+        Raises:
+            TransferFailed, OSError: the backup was not written.
+        """
+        async with self._writing:
+            with self._explaining_errors():
+                # A backup that is taken because the last one is damaged must not build on it.
+                previous = await self._find_newest(reads_content=True)
+                # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
+                for _ in range(_CLUSTER_RETRIES if self._node.layout.is_cluster else 0):
+                    with suppress(*_EXPORT_ERRORS):
+                        return await self._write(previous, number)
+                    await asyncio.sleep(_RETRY_SECONDS)
+                return await self._write(previous, number)
+
+    async def write_point(self, time: int, *, is_urgent: bool = False) -> None:
+        """Write a restore point for a time that has passed. Raises as `take_backup`."""
+        async with self._writing:
+            with self._explaining_errors():
+                # In a cluster, another node may have begun a new chain because this one is damaged.
+                known = self._find_own_newest() if is_urgent or not self._node.layout.is_cluster else None
+                previous = known or await self._find_newest(reads_content=False)
+                # A backup that this call has waited for covers the time, and may have begun a chain after it.
+                if previous is None or not time <= previous.taken_at <= read_wall_ms():
+                    await self._write(previous, None, time)
+
+    @contextmanager
+    def _explaining_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            # The next attempt asks the store first, and so fails before it has exported anything.
+            self._last_written = None
+            if isinstance(error, _EXPORT_ERRORS):
+                reason = Reason.DISK_FULL if self._node.capacity.disk.is_low else Reason.NODE_FAILED
+                raise TransferFailed(reason) from error
+            raise
+
+    def _find_own_newest(self) -> Manifest | None:
+        """Return the manifest that this node has written last, unless another node has archived more since."""
+        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
+        return self._last_written if self._last_written and self._last_written.ends == archived else None
+
+    async def _find_newest(self, *, reads_content: bool) -> Manifest | None:
+        with self._scratch_folder() as folder:
+            await self._transfer(FindNewest(reads_content), folder)
+            return Manifest.read(folder) if (folder / MANIFEST).exists() else None
+
+    async def _write(self, previous: Manifest | None, number: int | None, time: int | None = None) -> None:
+        node = self._node
+        # The records are copied, and then packed.
+        if node.capacity.disk.free_bytes < 1.5 * sum(it.log.size for it in node.replicas.values()) + FULL_BYTES:
+            previous = None
+        if previous is not None and not await self._can_continue(previous):
+            logger.warning("archive_not_continued reason=the log was truncated or replaced since")
+            previous = None
+        if previous is not None and not _is_outgrown(previous, time or read_wall_ms()):
+            cut = await self._cut_now() if time is None else _Cut(time, await node.find_each_end())
+            # Without a hold on the log, it may be truncated meanwhile.
+            with suppress(LogDamaged):
+                return await self._continue_chain(previous, cut, number)
+            previous = None
+        return await self._begin_chain(previous, number)
+
+    async def _cut_now(self) -> _Cut:
+        time = read_wall_ms()
+        self.count(time)
+        return _Cut(time, await self._node.find_ends())
+
+    async def _can_continue(self, previous: Manifest) -> bool:
+        """Return whether each log still has the chain's last record. Every record is unique to its history."""
+        replicas, ends = self._node.replicas, await self._node.find_each_end()
+        if previous.archive is None or previous.ends.keys() != replicas.keys():
+            return False
+        if any(position > ends[partition] for partition, position in previous.ends.items()):
+            return False
+        checksums = [await _read_checksum(replicas[it].log, position) for it, position in previous.ends.items()]
+        return None not in checksums and checksums == previous.archive.checksums
+
+    async def _begin_chain(self, previous: Manifest | None, number: int | None) -> None:
+        with self._scratch_folder() as folder:
+            # New ones come from memory, so no damage of older files gets into a backup.
+            starts = await self._node.take_snapshots()
+            for partition, position in starts.items():
+                self._node.replicas[partition].snapshots.link(position, folder / file_names(partition)[0])
+            snapshot_size = sum(file.stat().st_size for file in folder.iterdir())
+            if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
+                raise TransferFailed(Reason.DISK_FULL)
+            # Only after all snapshots, so that none of them is later than this moment.
+            cut = await self._cut_now()
+            name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
+            chain = Chain(name, cut.time, snapshot_size, list(cut.ends.values()))
+            contents = [PartitionContent(position, position) for position in starts.values()]
+            manifest = await self._export(Manifest.begin(chain, contents), cut, folder)
+            if previous is not None and self._writes_points and previous.taken_at < cut.time:
+                # The previous chain covers the time until this one begins.
+                with suppress(LogDamaged):
+                    await self._continue_chain(previous, cut._replace(time=cut.time - 1), None)
+            await self._upload(manifest, folder, number)
+            logger.info("chain_begun chain=%s", name)
+
+    async def _continue_chain(self, previous: Manifest, cut: _Cut, number: int | None) -> None:
+        with self._scratch_folder() as folder:
+            await self._upload(await self._export(previous, cut, folder), folder, number)
+
+    async def _export(self, previous: Manifest, cut: _Cut, folder: Path) -> Manifest:
+        """Write the records between a manifest and a cut into a folder, and return the manifest for that cut."""
+        assert previous.archive is not None
+        contents, checksums = [], []
+        for partition, content in previous.partitions.items():
+            log, position = self._node.replicas[partition].log, content.position
+            with (folder / file_names(partition)[1]).open("wb") as file:
+                async for record in log.read(position, cut.ends[partition]):
+                    position += 1
+                    file.write(frames.wrap(position, record))
+            contents.append(PartitionContent(content.snapshot_position, position))
+            checksums.append(await _read_checksum(log, position))
+        manifest = Manifest.begin(structs.replace(previous.archive, checksums=checksums), contents)
+        manifest.taken_at = cut.time
+        since = max(previous.taken_at, previous.archive.since)
+        manifest.counts = [*previous.counts[-1:], *(it for it in self._counts if since <= it.at <= cut.time)]
+        return manifest
+
+    async def _upload(self, manifest: Manifest, folder: Path, number: int | None) -> None:
+        manifest.write(folder)
+        await self._transfer(Append(number, self._writes_points), folder)
+        self._last_written = Manifest.read(folder)
+        self._counts = [counts for counts in self._counts if counts.at > manifest.taken_at]
+        for partition, position in manifest.ends.items():
+            self._node.replicas[partition].snapshotting.record_archived(position)
+
+    async def _transfer(self, task: FindNewest | Append, folder: Path) -> None:
+        if self._store is None:
+            raise TransferFailed(Reason.NO_STORE)
+        await Transfer(task, self._store, str(folder)).run()
+
+    @contextmanager
+    def _scratch_folder(self) -> Iterator[Path]:
+        folder = self._versions.make_scratch_folder()
+        try:
+            yield folder
+        finally:
+            shutil.rmtree(folder, ignore_errors=True)
+
+
+def _is_outgrown(manifest: Manifest, now: int) -> bool:
+    chain = manifest.archive
+    assert chain is not None
+    has_too_much_log = chain.size - chain.snapshot_size >= max(chain.snapshot_size, MIN_CHAIN_LOG_BYTES)
+    # A manifest names one release, which must be able to read the whole chain.
+    is_of_other_release = (manifest.release, manifest.format) != (__version__, BACKUP_FORMAT)
+    # A clock that has jumped back ends a chain too.
+    is_too_old = not 0 <= now - chain.since < MAX_CHAIN_MS
+    return has_too_much_log or is_of_other_release or is_too_old or chain.segments >= MAX_CHAIN_SEGMENTS
+
+
+async def _read_checksum(log: Log, position: int) -> int | None:
+    """Return the checksum of a record: 0 for the position before the first one, and None if it was deleted."""
+    if log.first_position > max(position, 1):
+        return None
+    with suppress(LogDamaged):
+        async for record in log.read(max(position - 1, 0), position):
+            return zlib.crc32(record)
+        return 0
+    return None

@@ -1,0 +1,129 @@
+"""Takes outside events, and lists them and their types."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+from urllib.parse import unquote
+
+import msgspec
+
+from flowplane_engine.events.cloudevents import InvalidEvent, TooLarge, read_events
+from flowplane_engine.queries.request import Input, Refused, Scope
+from flowplane_engine.queries.rows import MAX_TOTAL, Listing, Page, read_rows
+
+if TYPE_CHECKING:
+    from flowplane_engine.contract.protocol import Question
+    from flowplane_engine.events.cloudevents import Event
+    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+
+# A page of large events ends early, so that it fits into an answer.
+_MAX_PAGE_BYTES: Final = 2 * 1024 * 1024
+_EVENT: Final = "SELECT number, id, source, type, subject, time AS time_at, received_at FROM events WHERE number = ?"
+_TYPES: Final = f"SELECT source, type, count, last_at FROM event_types ORDER BY count DESC, 1, 2 LIMIT {MAX_TOTAL}"
+
+
+class _EventFilter(Page, kw_only=True):
+    type: str = ""
+    source: str = ""
+    subject: str = ""
+    id: str = ""
+
+
+class _Data(msgspec.Struct):
+    data: msgspec.Raw = msgspec.Raw(b"null")
+    data_base64: str | None = None
+
+
+async def receive(request: ViewRequest, question: Question) -> Json:
+    """Store all events of a request or none, and count them once they are on the disk. Raises `Refused`."""
+    request.read_query(Input)
+    events = _read_request(question, request.view.follower.progress.now)
+    if not request.view.events.has_room:
+        raise _lack_space()
+    try:
+        added = await request.view.event_commits.add(events) if events else 0
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode == sqlite3.SQLITE_FULL:
+            raise _lack_space() from None
+        raise
+    return {"accepted_count": added, "repeated_count": len(events) - added}
+
+
+def _read_request(question: Question, now: int) -> list[Event]:
+    attributes = {name: _decode_header(name, value) for name, value in question.event_headers or ()}
+    try:
+        return read_events(question.body, question.content_type, attributes, now)
+    except TooLarge as error:
+        raise Refused(f"{error} Nothing was stored.", HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "TOO_LARGE") from None
+    except InvalidEvent as error:
+        if question.event_headers is None:
+            # The event may be in headers that were dropped, and a sender would not repeat it after a 400.
+            detail = "The request came through a node of an earlier release. Send it again when the upgrade is done."
+            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE") from None
+        raise Refused(f"{error} Nothing was stored.") from None
+
+
+def _decode_header(name: str, value: str) -> str:
+    # The HTTP binding asks for percent-encoding, but curl sends UTF-8 as it is typed, and some libraries Latin-1.
+    with suppress(UnicodeError):
+        value = value.encode("latin-1").decode()
+    if quoted := re.fullmatch(r'"(.*)"', value):
+        value = re.sub(r"\\(.)", r"\1", quoted[1])
+    try:
+        return unquote(value, errors="strict")
+    except UnicodeError:
+        raise Refused(f"The header ce-{name[:100]} is not percent-encoded UTF-8. Write a % as %25.") from None
+
+
+def _lack_space() -> Refused:
+    detail = "The cluster's disk is too full for events, and the engine comes first. Nothing was stored."
+    return Refused(f"{detail} Send them again later, or enlarge the disk.", HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
+
+
+def _list_events(request: ViewRequest) -> Json:
+    wanted, store = request.read_query(_EventFilter), request.view.events
+    # A subject is usually a business key.
+    if wanted.subject:
+        request.require(Scope.READ_VARIABLES)
+    if store.is_unused:
+        return {"items": [], "next_cursor": None, "total": 0, "is_total_exact": True}
+    listing = Listing("events", ("number", "number"), is_descending=True)
+    listing.filter("type = ?", wanted.type)
+    # Without an id, the index would yield all of a source's events, in another order.
+    listing.filter("source = ?" if wanted.id else "+source = ?", wanted.source)
+    listing.filter("subject = ?", wanted.subject)
+    listing.filter("id = ?", wanted.id)
+    page = listing.read(store.database, wanted, _EVENT)
+    for item in page["items"]:
+        item["time"] = item.pop("time_at")
+    if request.may(Scope.READ_VARIABLES):
+        _add_data(store.database, page)
+    else:
+        for item in page["items"]:
+            del item["subject"]
+    return page
+
+
+def _add_data(database: sqlite3.Connection, page: Json) -> None:
+    size = 0
+    for count, item in enumerate(page["items"], 1):
+        (content,) = database.execute("SELECT content FROM events WHERE number = ?", (item["number"],)).fetchone()
+        found = msgspec.json.decode(content, type=_Data)
+        item |= {"data": found.data, **({"data_base64": found.data_base64} if found.data_base64 else {})}
+        size += len(content)
+        if size > _MAX_PAGE_BYTES and count < len(page["items"]):
+            page |= {"items": page["items"][:count], "next_cursor": "{0}_{0}".format(item["number"])}
+            return
+
+
+def _list_types(request: ViewRequest) -> Json:
+    request.read_query(Input)
+    store = request.view.events
+    return {"items": [] if store.is_unused else read_rows(store.database, _TYPES)}
+
+
+ROUTES: Final[Routes] = {"GET events": _list_events, "GET event-types": _list_types}

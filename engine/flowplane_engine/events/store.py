@@ -1,0 +1,107 @@
+"""Stores outside events, each once, in the order of their arrival."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.contract.protocol import EVENTS_FILE
+from flowplane_engine.events.file import LaterFormat, open_events
+from flowplane_engine.projection.database import measure_bytes
+from flowplane_engine.projection.follower import MIN_SPARE_BYTES
+from flowplane_engine.stalls.stall import Reason, Stall
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.events.cloudevents import Event
+    from flowplane_engine.projection.follower import Follower
+
+# Events stop before the view has to drop its instances, and long before the engine lacks space.
+_MIN_SPARE_BYTES: Final = 2 * MIN_SPARE_BYTES
+_ADD: Final = (
+    "INSERT OR IGNORE INTO events (source, id, type, subject, time, received_at, content) VALUES (?, ?, ?, ?, ?, ?, ?)"
+)
+_COUNT_TYPES: Final = """
+INSERT INTO event_types SELECT source, type, count(*), max(received_at) FROM events NOT INDEXED WHERE number > ?
+GROUP BY 1, 2 ON CONFLICT DO UPDATE SET count = count + excluded.count, last_at = excluded.last_at"""
+
+
+class EventStore:
+    """The file of events. Other parts keep tables in it, so that their positions commit together with the events.
+
+    Attributes:
+        before_deletion: each is called with the highest number that is about to be deleted with all lower ones, in
+            the transaction that does so.
+    """
+
+    def __init__(self, follower: Follower, settings: ViewSettings) -> None:
+        self.before_deletion: list[Callable[[int], None]] = []
+        self._follower = follower
+        self._opened_at = follower.progress.now
+        self._data = Path(settings.data)
+        self._database: sqlite3.Connection | None = None
+        self._is_of_later_release = False
+        if (self._data / EVENTS_FILE).exists():
+            try:
+                self._database = open_events(self._data)
+            except LaterFormat:
+                self._is_of_later_release = True
+
+    @property
+    def exists(self) -> bool:
+        """Whether there is a file that this release reads. Asking creates none."""
+        return self._database is not None
+
+    @property
+    def is_unused(self) -> bool:
+        """Whether there is no file at all."""
+        return not self.exists and not self._is_of_later_release
+
+    @property
+    def used_bytes(self) -> int:
+        """What the file holds."""
+        return 0 if self._database is None else measure_bytes(self._database)[0]
+
+    @property
+    def database(self) -> sqlite3.Connection:
+        """The connection. Its first use creates the file. Raises `LaterFormat`."""
+        if self._is_of_later_release:
+            raise LaterFormat
+        if self._database is None:
+            self._database = open_events(self._data)
+        return self._database
+
+    @property
+    def has_room(self) -> bool:
+        """Whether the disk has space for more. Whoever writes to the file asks this first."""
+        return self._follower.progress.spare_bytes >= _MIN_SPARE_BYTES
+
+    @property
+    def last_number(self) -> int:
+        """The number of the newest stored event, or 0."""
+        if self._database is None:
+            return 0
+        return self._database.execute("SELECT max(number) FROM events").fetchone()[0] or 0
+
+    def find_stalls(self) -> list[Stall]:
+        """Return a stall if this release cannot read the file."""
+        if not self._is_of_later_release:
+            return []
+        summary, advice = "The file events.db is from a later release", "Upgrade the cluster again."
+        explanation = "It is kept, but the cluster takes no outside events, and its monitors and Kafka sources rest."
+        return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
+
+    def add(self, events: Iterable[Event], received_at: int = 0) -> int:
+        """Store events in the caller's transaction, and return how many of them are new by source and id.
+
+        By default they were received at the time of the node's latest report, which comes with each request.
+        """
+        database, now, last_number = self.database, received_at or self._follower.progress.now, self.last_number
+        rows = [(it.source, it.id, it.type, it.subject, it.time, now, it.content) for it in events]
+        added = max(database.executemany(_ADD, rows).rowcount, 0)
+        if added:
+            database.execute(_COUNT_TYPES, (last_number,))
+        return added

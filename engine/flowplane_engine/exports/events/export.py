@@ -1,0 +1,82 @@
+"""The export of events."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+import msgspec
+from msgspec.structs import replace
+
+from flowplane_engine.events.origin import name_source
+from flowplane_engine.exports.events.event_types import PREFIX, choose_types
+from flowplane_engine.exports.events.settings import EventsDestination
+from flowplane_engine.exports.export import Export
+from flowplane_engine.outbound.signatures import make_secret
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.exports.destination import Destination
+    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.journal import Feed
+    from flowplane_engine.exports.transitions.transition import Transition
+
+_Names = Annotated[tuple[Annotated[str, msgspec.Meta(max_length=1000)], ...], msgspec.Meta(max_length=100)]
+
+
+class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
+    """An empty filter lets all events pass. Only a webhook has a `secret`."""
+
+    max_count: ClassVar[int] = 5
+    own_fields: ClassVar[tuple[str, ...]] = (*Export.own_fields, "secret")
+
+    destination: EventsDestination
+    types: _Names = ()
+    processes: _Names = ()
+    includes_history: bool = False
+    secret: str = ""
+
+    @property
+    def since(self) -> int:
+        """Its creation, unless it includes the history."""
+        return 0 if self.includes_history else self.created_at
+
+    def clean(self, networks: Sequence[str]) -> EventsExport:
+        """Raises `ValueError`."""
+        destination = self.destination.clean(networks)
+        return replace(
+            self,
+            destination=destination,
+            types=choose_types(self.types, includes_variables=self.includes_variables),
+            processes=tuple(dict.fromkeys(filter(None, map(str.strip, self.processes)))),
+            secret=make_secret() if destination.url else "",
+        )
+
+    def describe(self) -> dict[str, Any]:
+        """Leave the credentials and the secret out."""
+        shown = {"types": self.types, "processes": self.processes, "includes_history": self.includes_history}
+        return {"destination": self.destination.describe(), **shown}
+
+    def reveal(self) -> dict[str, Any]:
+        """Return a webhook's secret."""
+        return {"secret": self.secret} if self.secret else {}
+
+    def connect(self, view: Surroundings) -> tuple[Feed[Transition], Destination[Transition]]:
+        """Send transitions to the topic or the webhook."""
+        from flowplane_engine.exports.transitions.feed import TransitionFeed  # noqa: PLC0415
+
+        feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=self.since)
+        return feed, self._make_sender(name_source(view.settings, self.id), view.settings.networks)
+
+    def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
+        if self.destination.kafka:
+            from flowplane_engine.exports.events.topic import TopicSender  # noqa: PLC0415
+
+            return TopicSender(source, self.destination.kafka, self.destination.topic, networks)
+        from flowplane_engine.exports.events.webhook import WebhookSender  # noqa: PLC0415
+
+        return WebhookSender(source, self.destination, self.secret, networks)
+
+    def _wants(self, transition: Transition) -> bool:
+        has_type = not self.types or PREFIX + transition.type in self.types
+        return has_type and (not self.processes or transition.members["process_id"] in self.processes)

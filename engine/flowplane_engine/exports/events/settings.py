@@ -1,0 +1,44 @@
+"""Where events go."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any
+
+import msgspec
+
+from flowplane_engine.connectors.kafka.settings import KafkaSettings, clean_topic
+from flowplane_engine.outbound.addresses import check_url, parse_url
+from flowplane_engine.outbound.certificates import clean_certificate
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+_Text = Annotated[str, msgspec.Meta(max_length=2000)]
+
+
+class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """Either a webhook's URL, perhaps with its certificate's authority, or a Kafka with a topic."""
+
+    url: _Text = ""
+    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
+    kafka: KafkaSettings | None = None
+    topic: _Text = ""
+
+    def __repr__(self) -> str:
+        return "EventsDestination()"
+
+    def describe(self) -> dict[str, Any]:
+        """Return what may be shown."""
+        if self.kafka:
+            return {"kafka": self.kafka.describe(), "topic": self.topic}
+        return {"origin": parse_url(self.url, allows_http=True).origin}
+
+    def clean(self, networks: Sequence[str]) -> EventsDestination:
+        """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
+        url, certificate = self.url.strip(), clean_certificate(self.ca_certificate)
+        if self.kafka and not (url or certificate):
+            return EventsDestination(kafka=self.kafka.clean(networks), topic=clean_topic(self.topic))
+        if self.kafka or self.topic.strip() or not url:
+            raise ValueError("Give either a webhook's url, or kafka and a topic. Kafka's certificate belongs in kafka.")
+        check_url(url, networks, allows_http=True)
+        return EventsDestination(url=url, ca_certificate=certificate)

@@ -1,0 +1,62 @@
+"""Writes events to a Kafka topic, in structured mode and with their instance as the key."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
+from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
+from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.exports.events.sender import Sender, TooLarge
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from flowplane_engine.connectors.kafka.settings import KafkaSettings
+    from flowplane_engine.exports.events.encoding import Encoded
+
+_HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-8"),)
+
+
+class TopicSender(Sender):
+    """Each batch goes to one partition, so Kafka stores all of it or nothing."""
+
+    def __init__(self, source: str, settings: KafkaSettings, topic: str, networks: Sequence[str]) -> None:
+        super().__init__(source)
+        self._producer = Producer(settings, networks, topic)
+
+    async def prepare(self) -> bool:
+        """Find the topic's partitions. Wrong settings so show before the first event."""
+        with _explaining():
+            await self._producer.send([])
+        return False
+
+    async def close(self) -> None:
+        """End the connections to Kafka."""
+        self._producer.close()
+
+    def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
+        groups = defaultdict(list)
+        for event in events:
+            groups[self._producer.find_partition(_find_key(event))].append(event)
+        return groups.values()
+
+    async def _send_batch(self, batch: list[Encoded]) -> None:
+        with _explaining():
+            await self._producer.send([OutgoingRecord(_find_key(it), it.content, _HEADERS) for it in batch])
+
+
+def _find_key(event: Encoded) -> bytes:
+    return str(event.transition.members["instance_key"]).encode()
+
+
+@contextmanager
+def _explaining() -> Iterator[None]:
+    try:
+        yield
+    except BatchTooLarge:
+        raise TooLarge from None
+    except KafkaFailed as error:
+        raise ExportFailed(str(error)) from None

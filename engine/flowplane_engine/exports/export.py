@@ -1,0 +1,75 @@
+"""What each kind of export has, and must do."""
+
+from __future__ import annotations
+
+import secrets
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+import msgspec
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Sequence
+
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.exports.destination import Destination
+    from flowplane_engine.exports.journal import Feed
+    from flowplane_engine.projection.follower import Follower
+
+
+class Surroundings(NamedTuple):
+    """What a destination may use of the view."""
+
+    database: sqlite3.Connection
+    follower: Follower
+    settings: ViewSettings
+
+
+class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
+    """What goes where. A kind is a subclass with a tag, whose fields are those of its request.
+
+    Attributes:
+        max_count: how many of this kind a cluster may have.
+        own_fields: those that the view sets, and a request must not have.
+    """
+
+    max_count: ClassVar[int] = 1
+    own_fields: ClassVar[tuple[str, ...]] = ("id", "created_at")
+
+    id: str = msgspec.field(default_factory=lambda: f"ex_{secrets.token_hex(8)}")
+    includes_variables: bool = False
+    created_at: int
+
+    def __repr__(self) -> str:
+        return f"Export({self.id})"
+
+    @property
+    def kind(self) -> str:
+        """The name of its kind."""
+        return str(self.__struct_config__.tag)
+
+    @property
+    def since(self) -> int:
+        """The time before which it wants nothing of the history."""
+        return 0
+
+    def repeats(self, other: Export) -> bool:
+        """Return whether the same request has made the other one."""
+        names = {*self.__struct_fields__} - {*self.own_fields}
+        return self.kind == other.kind and all(getattr(self, name) == getattr(other, name) for name in names)
+
+    def clean(self, networks: Sequence[str]) -> Export:
+        """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
+        raise NotImplementedError
+
+    def describe(self) -> dict[str, Any]:
+        """Return the kind's own fields, as far as they may be shown."""
+        raise NotImplementedError
+
+    def reveal(self) -> dict[str, Any]:
+        """Return what only the response to its creation shows."""
+        return {}
+
+    def connect(self, view: Surroundings) -> tuple[Feed[Any], Destination[Any]]:
+        """Import and return the parts that read and send its records."""
+        raise NotImplementedError

@@ -1,0 +1,204 @@
+"""Passes one export's records to its destination, page by page, and says how far it is behind."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import sqlite3
+import time
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.stalls.stall import Reason, Stall
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.times import SECOND, describe_duration, to_datetime
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from flowplane_engine.exports.destination import Destination
+    from flowplane_engine.exports.export import Export, Surroundings
+    from flowplane_engine.exports.journal import Feed, Journal
+
+logger = logging.getLogger(__name__)
+
+_IDLE_SECONDS: Final = 1.0
+_MAX_RETRY_SECONDS: Final = 60.0
+_CLEAN_UP_SECONDS: Final = 900.0
+# In a longer pause, a destination may have been replaced by an empty one without any request failing.
+_UNWATCHED_SECONDS: Final = 10.0
+_CURRENT_MS: Final = 10 * SECOND
+_UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
+_HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
+
+
+class ExportState(StrEnum):
+    """Whether the destination has what the view has."""
+
+    CURRENT = "current"
+    COPYING = "copying"
+    BEHIND = "behind"
+    FAILING = "failing"
+    # For the view, which rebuilds or has no space.
+    WAITING = "waiting"
+
+
+class Exporter:
+    """Stores its position only after the destination has confirmed a page."""
+
+    def __init__(
+        self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Surroundings
+    ) -> None:
+        self.export = export
+        self._journal = journal
+        self._feed = feed
+        self._follower = view.follower
+        self._max_lag_ms = view.settings.max_lag_ms
+        self.destination = destination
+        self._position = journal.read_position(export.id)
+        self._reached_at = self._cleaned_at = -math.inf
+        self._cleaning: AsyncIterator[None] | None = None
+
+    def describe(self) -> dict[str, Any]:
+        """Return the export's progress as JSON."""
+        position, lag_ms = self._position, self._measure_lag()
+        return {
+            "state": self._find_state(lag_ms),
+            "lag_ms": lag_ms,
+            "pending_count": self._journal.count_pending(position),
+            "sent_count": position.sent_count,
+            "rejected_count": position.rejected_count,
+            "lost_count": self._journal.count_lost(self.export.id),
+            "error": position.error,
+            "error_at": position.error_at and to_datetime(position.error_at),
+        }
+
+    def find_lag(self) -> Stall | None:
+        """Return the export's stall, if it has one."""
+        if (lag_ms := self._measure_lag()) < self._max_lag_ms:
+            return self._find_rejection()
+        if self._position.failing_since:
+            explanation = f"{self._position.error} The engine is not affected."
+            advice = f"Check the destination, and the export’s address and credentials. {_HISTORY}"
+        else:
+            explanation = "Records are written faster than they are exported. The engine is not affected."
+            advice = f"Wait for the load to fall, or give the destination or the cluster more CPU. {_HISTORY}"
+        summary, since = f"The export is {describe_duration(lag_ms)} behind", self._follower.progress.now - lag_ms
+        return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        try:
+            await self._keep_working()
+        finally:
+            await self.destination.close()
+
+    def _find_rejection(self) -> Stall | None:
+        """An export whose records are all left out never lags, although its destination gets nothing."""
+        first, last = self._position.rejecting_since, self._position.error_at or 0
+        # It takes a later rejection, so that one bad record before a quiet night opens no alert.
+        if first is None or last - first < self._max_lag_ms:
+            return None
+        since = self._follower.progress.now - (read_wall_ms() - first)
+        summary, explanation = "The destination rejects every record", self._position.error or ""
+        advice = "Check the destination, or replace the export. The rejected records are not sent again."
+        return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
+
+    async def _keep_working(self) -> None:
+        retry_seconds = _IDLE_SECONDS
+        while True:
+            try:
+                has_more = self._follower.is_complete and self._journal.is_current and await self.work()
+            except ExportFailed:
+                await asyncio.sleep(retry_seconds)
+                retry_seconds = min(2 * retry_seconds, _MAX_RETRY_SECONDS)
+            else:
+                retry_seconds = _IDLE_SECONDS
+                await asyncio.sleep(0 if has_more else _IDLE_SECONDS)
+
+    async def work(self) -> bool:
+        """Send a page and take a step of cleaning up. Return whether more work waits. Raises `ExportFailed`."""
+        try:
+            await self._prepare()
+            await self._send_page()
+        except ExportFailed as error:
+            self._note_failure(str(error))
+            raise
+        except sqlite3.Error:
+            raise
+        except Exception as error:  # noqa: BLE001 - the view must go on, and the message may quote a record
+            logger.error("export_crashed export=%s reason=%s", self.export.id, describe_failure(error))
+            self._note_failure(_UNEXPECTED)
+            raise ExportFailed(_UNEXPECTED) from None
+        await self._clean_up()
+        # What has changed just now waits for others, because few large requests cost less than many small ones.
+        return self._position.is_copying or self._cleaning is not None or self._measure_lag() > 2 * SECOND
+
+    async def _prepare(self) -> None:
+        position, now = self._position, time.monotonic()
+        should_clean = now - self._cleaned_at > _CLEAN_UP_SECONDS
+        is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self._journal.find_oldest(position)
+        if position.failing_since or should_clean or is_unwatched:
+            if await self.destination.prepare():
+                position.source = position.row = 0
+                self._journal.store_position(self.export.id, position)
+            self._reached_at = now
+        if should_clean:
+            self._cleaning, self._cleaned_at = self._cleaning or self.destination.clean_up(), now
+
+    async def _send_page(self) -> None:
+        # After a rebuild, which may have begun while the destination got ready, the entries would point at other rows.
+        if not self._journal.is_current:
+            return
+        page = self._feed.read(self._position)
+        rejected = 0
+        if page.records:
+            rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
+            has_arrived = rejected < len(page.records) or self.destination.shortens_rejected
+            page.position.rejecting_since = None if has_arrived else page.position.rejecting_since or read_wall_ms()
+        page.position.sent_count += len(page.records) - rejected
+        page.position.rejected_count += rejected
+        page.position.failing_since = None
+        if page.position != self._position:
+            self._position = page.position
+            self._journal.store_position(self.export.id, self._position)
+        if rejected:
+            self._note_error(self.destination.rejection)
+
+    async def _clean_up(self) -> None:
+        """A destination that refuses to delete still gets its records."""
+        try:
+            # A copy sends instances long before their elements, which nothing would find without them.
+            if self._cleaning is not None and not self._position.is_copying:
+                await anext(self._cleaning)
+        except StopAsyncIteration:
+            self._cleaning = None
+        except ExportFailed as error:
+            self._cleaning = None
+            self._note_error(f"Old records were not deleted. {error}")
+
+    def _note_failure(self, sentence: str) -> None:
+        if self._position.failing_since is None:
+            logger.warning("export_failed export=%s", self.export.id)
+            self._position.failing_since = read_wall_ms()
+        self._note_error(sentence)
+
+    def _note_error(self, sentence: str) -> None:
+        self._position.error, self._position.error_at = sentence, read_wall_ms()
+        self._journal.store_position(self.export.id, self._position)
+
+    def _measure_lag(self) -> int:
+        now = read_wall_ms()
+        return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
+
+    def _find_state(self, lag_ms: int) -> ExportState:
+        if self._position.failing_since or self._find_rejection():
+            return ExportState.FAILING
+        if not self._follower.is_complete:
+            return ExportState.WAITING
+        if self._position.is_copying:
+            return ExportState.COPYING
+        return ExportState.CURRENT if lag_ms < _CURRENT_MS else ExportState.BEHIND

@@ -1,0 +1,101 @@
+"""The cluster's exports. Their work begins, and its code is loaded, when there is one."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.exports.export import Surroundings
+from flowplane_engine.exports.kinds import KINDS, name_file
+from flowplane_engine.settings.store import EntryFile
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.exports.export import Export
+    from flowplane_engine.exports.exporter import Exporter
+    from flowplane_engine.exports.journal import Journal
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.stalls.stall import Stall
+
+_CHECK_SECONDS: Final = 1.0
+
+
+class Exports:
+    """Keeps an exporter running for each export.
+
+    Attributes:
+        exporters: by the ids of their exports, the oldest first.
+    """
+
+    def __init__(self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings) -> None:
+        self.exporters: dict[str, Exporter] = {}
+        self._view = Surroundings(database, follower, settings)
+        self.files = {name: EntryFile(Path(settings.data) / name_file(name), kind) for name, kind in KINDS.items()}
+        self._journals: dict[type[Journal], Journal] = {}
+        self._tasks: list[asyncio.Task[None]] = []
+        self._has_any = asyncio.Event()
+        stored = [it for file in self.files.values() for it in file.entries]
+        if stored:
+            self._open(sorted(stored, key=lambda export: export.created_at))
+
+    def list_all(self) -> list[Export]:
+        """Return the exports."""
+        return [exporter.export for exporter in self.exporters.values()]
+
+    def add(self, export: Export) -> None:
+        """Store an export. Raises `OSError`."""
+        self._store(export.kind, [*self.list_all(), export])
+
+    def delete(self, export_id: str) -> None:
+        """Delete an export. Its destination keeps what it has. Raises `OSError`."""
+        self._store(self.exporters[export_id].export.kind, [it for it in self.list_all() if it.id != export_id])
+
+    def find_lags(self) -> list[Stall]:
+        """Return a stall for each export that lags."""
+        return [stall for exporter in self.exporters.values() if (stall := exporter.find_lag())]
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        try:
+            while await self._has_any.wait():
+                if not all(journal.is_current for journal in self._journals.values()):
+                    self._open(self.list_all())
+                self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in self.exporters.values()]
+                for task in self._tasks:
+                    if task.done():
+                        task.result()
+                await asyncio.sleep(_CHECK_SECONDS)
+        finally:
+            self._stop()
+
+    def _store(self, changed_kind: str, exports: list[Export]) -> None:
+        self.files[changed_kind].write([it for it in exports if it.kind == changed_kind])
+        self._open(exports)
+
+    def _stop(self) -> None:
+        while self._tasks:
+            self._tasks.pop().cancel()
+
+    def _open(self, exports: list[Export]) -> None:
+        from flowplane_engine.exports.exporter import Exporter  # noqa: PLC0415
+
+        self._stop()
+        parts = [(export, *export.connect(self._view)) for export in exports]
+        for kind in {feed.journal for _, feed, _ in parts} - self._journals.keys():
+            self._journals[kind] = kind(self._view.database)
+        for kind, journal in self._journals.items():
+            served = [export for export, feed, _ in parts if feed.journal is kind]
+            journal.serve(
+                served, keeps_others=journal.is_shared and not all(self.files[it.kind].is_complete for it in served)
+            )
+        self.exporters = {
+            export.id: Exporter(export, self._journals[feed.journal], feed, destination, self._view)
+            for export, feed, destination in parts
+        }
+        if exports:
+            self._has_any.set()
+        else:
+            self._has_any.clear()

@@ -1,0 +1,43 @@
+"""The export to a search server."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from flowplane_engine.exports.export import Export
+from flowplane_engine.exports.search.settings import SearchSettings
+from flowplane_engine.outbound.addresses import check_url
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.exports.destination import Destination
+    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.journal import Feed
+    from flowplane_engine.exports.rows.records import Record
+
+
+class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
+    """Keeps a document for each row."""
+
+    destination: SearchSettings
+
+    def clean(self, networks: Sequence[str]) -> SearchExport:
+        """Raises `ValueError`."""
+        destination = self.destination.clean()
+        check_url(destination.url, networks)
+        return replace(self, destination=destination)
+
+    def describe(self) -> dict[str, Any]:
+        """Leave the credentials out."""
+        return {"destination": self.destination.describe()}
+
+    def connect(self, view: Surroundings) -> tuple[Feed[Record], Destination[Record]]:
+        """Send rows to the server."""
+        from flowplane_engine.exports.rows.records import RowFeed  # noqa: PLC0415
+        from flowplane_engine.exports.search.server import SearchServer  # noqa: PLC0415
+
+        server = SearchServer(self.destination, view.settings, view.database, view.follower)
+        return RowFeed(view.database, includes_variables=self.includes_variables), server

@@ -1,0 +1,55 @@
+"""The export of traces."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from flowplane_engine.contract.protocol import Tracing
+from flowplane_engine.core.tracing import Tracer
+from flowplane_engine.exports.export import Export
+from flowplane_engine.exports.traces.settings import CollectorSettings
+from flowplane_engine.outbound.addresses import check_url
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from flowplane_engine.exports.destination import Destination
+    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.journal import Feed
+    from flowplane_engine.exports.traces.spans import Span
+
+
+class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
+    """`sampling` is the share of the instances that are traced, of those whose caller does not decide."""
+
+    destination: CollectorSettings
+    sampling: float = 1.0
+
+    def clean(self, networks: Sequence[str]) -> TracesExport:
+        """Raises `ValueError`."""
+        if self.includes_variables:
+            raise ValueError("Spans never have variables. Leave includes_variables out.")
+        if not 0 <= self.sampling <= 1:
+            raise ValueError("The sampling must be a share from 0 to 1, such as 0.1 for one instance in ten.")
+        destination = self.destination.clean()
+        check_url(destination.url, networks, allows_http=True)
+        return replace(self, destination=destination)
+
+    def describe(self) -> dict[str, Any]:
+        """Leave the headers out."""
+        return {"destination": self.destination.describe(), "sampling": self.sampling}
+
+    def connect(self, view: Surroundings) -> tuple[Feed[Span], Destination[Span]]:
+        """Send spans to the collector."""
+        from flowplane_engine.exports.traces.collector import Collector  # noqa: PLC0415
+        from flowplane_engine.exports.traces.feed import SpanFeed  # noqa: PLC0415
+
+        tracer = Tracer(view.settings.cluster, view.settings.timeline, self.sampling)
+        return SpanFeed(view.database, tracer, self.created_at), Collector(self.destination, view.settings.networks)
+
+
+def find_tracing(exports: Iterable[Export], cluster: str) -> Tracing | None:
+    """Return what the nodes need to know of these exports."""
+    return next((Tracing(cluster, it.sampling) for it in exports if isinstance(it, TracesExport)), None)

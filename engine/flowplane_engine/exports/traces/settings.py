@@ -1,0 +1,64 @@
+"""The address and credentials of a collector."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Any, Final
+from urllib.parse import urlsplit
+
+import msgspec
+
+from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.outbound.certificates import clean_certificate
+
+_Text = Annotated[str, msgspec.Meta(max_length=2000)]
+_DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
+_DEFAULT_SERVICE: Final = "flowplane-engine"
+_HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
+_OWN_HEADERS: Final = re.compile("host|connection|content-.*|transfer-encoding|te|upgrade|expect")
+
+
+class CollectorSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The values of `headers` are secret."""
+
+    url: _Text
+    format: _Text = "otlp"
+    headers: Annotated[dict[_Text, _Text], msgspec.Meta(max_length=20)] = {}
+    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
+    service_name: Annotated[str, msgspec.Meta(max_length=200)] = _DEFAULT_SERVICE
+
+    def __repr__(self) -> str:
+        return "CollectorSettings()"
+
+    def describe(self) -> dict[str, Any]:
+        """Return what may be shown."""
+        origin = parse_url(self.url, allows_http=True).origin
+        return {"origin": origin, "format": self.format, "service_name": self.service_name}
+
+    def clean(self) -> CollectorSettings:
+        """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
+        span_format = self.format.strip().lower()
+        if span_format not in _DEFAULT_PATHS:
+            raise ValueError(f"The format must be {' or '.join(_DEFAULT_PATHS)}.")
+        return CollectorSettings(
+            url=_complete_url(self.url.strip(), _DEFAULT_PATHS[span_format]),
+            format=span_format,
+            headers=dict(_clean_header(name, value) for name, value in self.headers.items()),
+            ca_certificate=clean_certificate(self.ca_certificate),
+            service_name=self.service_name.strip() or _DEFAULT_SERVICE,
+        )
+
+
+def _complete_url(url: str, default_path: str) -> str:
+    parse_url(url, allows_http=True)
+    parts = urlsplit(url)
+    return url if parts.path.strip("/") else parts._replace(path=default_path).geturl()
+
+
+def _clean_header(name: str, value: str) -> tuple[str, str]:
+    name, value = name.strip().removesuffix(":").lower(), value.strip()
+    if not _HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
+        raise ValueError("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
+    if _OWN_HEADERS.fullmatch(name):
+        raise ValueError("The export sets the headers about the connection and the content itself. Leave them out.")
+    return name, value

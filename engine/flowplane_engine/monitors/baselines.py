@@ -1,0 +1,67 @@
+"""Learns from an activity's past how long cases wait after it, and whether they end there."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.projection.retention import PAST_MS
+from flowplane_engine.stalls.baselines import Pace, learn_pace
+from flowplane_engine.support.times import HOUR, MINUTE
+
+if TYPE_CHECKING:
+    import sqlite3
+
+_MIN_ENDS: Final = 5
+_MIN_SHARE_OF_ENDS: Final = 0.25
+# A past with this many waits takes a while to read, and changes slowly.
+_LONG_PAST: Final = 1000
+_KEPT_MS: Final = MINUTE
+
+# The columns without a function are from the highest bucket. The last is the sum of the times at which the waits began.
+_SLOTS: Final = f"""
+SELECT sum(count), total(count * log_of_wait(total_ms / count)), total_ms / count,
+    hour * {HOUR} + total_offset_ms / count, max(bucket),
+    total(count * 1.0 * hour * {HOUR} + total_offset_ms - total_ms)
+FROM monitor_pace WHERE source = ? AND hour BETWEEN ? AND ? GROUP BY hour"""
+_COUNT_STOPPED: Final = """
+SELECT count(*) FROM (SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at >= ? AND last_at < ? LIMIT ?)"""
+
+
+class Past(NamedTuple):
+    """`pace` is None if too few cases have gone on."""
+
+    pace: Pace | None
+    is_end: bool
+
+
+class Pasts:
+    """The pasts of one monitor's activities."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._known: dict[int, Past] = {}
+        self._since = 0
+
+    def find(self, activity: int, now: int) -> Past:
+        """Return an activity's past."""
+        if not 0 <= now - self._since < _KEPT_MS:
+            self._known, self._since = {}, now
+        past = self._known.get(activity) or self._read(activity, now)
+        if past.pace and past.pace.count >= _LONG_PAST:
+            self._known[activity] = past
+        return past
+
+    def _read(self, activity: int, now: int) -> Past:
+        slots = self._database.execute(_SLOTS, (activity, (now - PAST_MS) // HOUR, now // HOUR)).fetchall()
+        if (pace := learn_pace([slot[:4] for slot in slots], now, is_done_by_people=False)) is None:
+            return Past(None, self._have_stopped(activity, 0, now + 1, _MIN_ENDS))
+        # Only the time before the middle of the waits that have ended counts. Stuck cases do not move that middle, so
+        # an outage would have to outlast it to look like an end.
+        middle = round(sum(slot[-1] for slot in slots) / pace.count)
+        needed = max(math.ceil(pace.count / 2 * _MIN_SHARE_OF_ENDS / (1 - _MIN_SHARE_OF_ENDS)), _MIN_ENDS)
+        return Past(pace, self._have_stopped(activity, now - PAST_MS, middle, needed))
+
+    def _have_stopped(self, activity: int, since: int, until: int, count: int) -> bool:
+        """Return whether this many cases have had their last step at an activity in a period."""
+        return bool(self._database.execute(_COUNT_STOPPED, (activity, since, until, count)).fetchone()[0] == count)

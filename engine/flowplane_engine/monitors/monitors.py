@@ -1,0 +1,121 @@
+"""The cluster's monitors. Their work begins, and its code is loaded, when there is one."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.contract.protocol import MONITORS_FILE
+from flowplane_engine.events.file import LaterFormat
+from flowplane_engine.events.origin import name_own_sources
+from flowplane_engine.monitors.definition import Monitor
+from flowplane_engine.settings.store import EntryFile
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.events.store import EventStore
+    from flowplane_engine.monitors.tracker import Tracker
+    from flowplane_engine.monitors.trackers import Trackers
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.stalls.finder import StallFinder
+    from flowplane_engine.stalls.stall import Stall
+
+# With `MAX_STALLS` in all, no alert would close.
+_MAX_STALLS: Final = 100
+
+
+class Surroundings(NamedTuple):
+    """What monitors read of the view. `own_source` begins the sources of the events that the cluster exports."""
+
+    database: sqlite3.Connection
+    follower: Follower
+    events: EventStore
+    stalls: StallFinder
+    own_source: str
+
+
+class Monitors:
+    """The definitions have a file of their own, so they outlive damage to the events' file.
+
+    Attributes:
+        definitions: by their ids.
+    """
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        events: EventStore,
+        stalls: StallFinder,
+        settings: ViewSettings,
+    ) -> None:
+        self._around = Surroundings(database, follower, events, stalls, name_own_sources(settings))
+        self.file = EntryFile(Path(settings.data) / MONITORS_FILE, Monitor)
+        self._trackers: Trackers | None = None
+        self._is_open = asyncio.Event()
+        self.definitions = {monitor.id: monitor for monitor in self.file.entries}
+        # The cases of the last monitor may not have been deleted yet.
+        if self.definitions or (events.exists and _has_positions(events.database)):
+            with suppress(LaterFormat):
+                self.open()
+
+    def open(self) -> Trackers:
+        """Return the trackers. Raises `LaterFormat`."""
+        if self._trackers is None:
+            from flowplane_engine.monitors.trackers import Trackers  # noqa: PLC0415
+
+            self._trackers = Trackers(self._around)
+            self._trackers.follow(list(self.definitions.values()), is_complete=self.file.is_complete)
+            self._is_open.set()
+        return self._trackers
+
+    def find(self, monitor_id: str) -> Tracker | None:
+        """Return a monitor's tracker. Raises `LaterFormat`."""
+        return self.open().read_all()[monitor_id] if monitor_id in self.definitions else None
+
+    def put(self, monitor: Monitor) -> None:
+        """Add or replace a monitor. Raises `OSError` and `LaterFormat`."""
+        self._store({**self.definitions, monitor.id: monitor})
+
+    def delete(self, monitor_id: str) -> None:
+        """Delete a monitor. Its cases follow bit by bit. Raises `OSError` and `LaterFormat`."""
+        self._store({key: monitor for key, monitor in self.definitions.items() if key != monitor_id})
+
+    def find_stalls(self, now: int) -> list[Stall]:
+        """Return the stalls of all monitors, those with the most cases first."""
+        stalls = [stall for tracker in self._list_trackers() for stall in tracker.find_stalls(now).values()]
+        return sorted(stalls, key=lambda stall: -stall.count)[:_MAX_STALLS]
+
+    def list_unjudged(self) -> list[str]:
+        """Return the ids of the monitors that cannot tell now which cases are stuck."""
+        judged = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_judged}
+        return [monitor_id for monitor_id in self.definitions if monitor_id not in judged]
+
+    def make_room(self, max_bytes: int) -> Iterator[None]:
+        """Delete old cases while the file of events is larger than this. Yields between transactions."""
+        if self._trackers:
+            yield from self._trackers.make_room(max_bytes)
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        await self._is_open.wait()
+        await self.open().run()
+
+    def _list_trackers(self) -> list[Tracker]:
+        return list(self._trackers.read_all().values()) if self._trackers else []
+
+    def _store(self, definitions: dict[str, Monitor]) -> None:
+        trackers, monitors = self.open(), list(definitions.values())
+        self.file.write(monitors)
+        self.definitions = definitions
+        trackers.follow(monitors, is_complete=self.file.is_complete)
+
+
+def _has_positions(database: sqlite3.Connection) -> bool:
+    has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'monitor_positions'").fetchone()
+    return bool(has_table and database.execute("SELECT 1 FROM monitor_positions").fetchone())

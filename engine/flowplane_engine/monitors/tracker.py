@@ -1,0 +1,83 @@
+"""One monitor at work."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.monitors.cases import Cases
+from flowplane_engine.monitors.engine_steps import EngineSteps
+from flowplane_engine.monitors.event_steps import EVENTS_AT_ONCE, EventSteps
+from flowplane_engine.monitors.names import Names
+from flowplane_engine.monitors.stalls import CaseStalls
+
+if TYPE_CHECKING:
+    from flowplane_engine.monitors.definition import Monitor
+    from flowplane_engine.monitors.monitors import Surroundings
+    from flowplane_engine.stalls.stall import Stall
+
+# Under a steady load something is always pending. This much is read within about a second.
+_MAX_PENDING_WHEN_JUDGED: Final = 10_000
+
+
+class Tracker:
+    """Follows the events and the engine's records.
+
+    Attributes:
+        number: the value of the column `monitor` in its rows.
+    """
+
+    def __init__(self, monitor: Monitor, number: int, around: Surroundings) -> None:
+        self.monitor = monitor
+        self.number = number
+        self.database = around.events.database
+        self.cases = cases = Cases(self.database, number)
+        self.stalls = CaseStalls(cases, around.stalls)
+        self.engine_steps = EngineSteps(monitor, cases, around.database, around.follower) if monitor.processes else None
+        self._event_steps = EventSteps(monitor, cases, around.events, around.own_source)
+        self._events = around.events
+        self._has_caught_up = False
+
+    @property
+    def pending_count(self) -> int:
+        """The events and instances that are known to need reading."""
+        return self._event_steps.pending_count + (self.engine_steps.pending_count if self.engine_steps else 0)
+
+    @property
+    def is_caught_up(self) -> bool:
+        """Whether the cases have every stored event, and every record that the view has."""
+        return not self.pending_count and not self._is_searching
+
+    @property
+    def is_judged(self) -> bool:
+        """Whether a step that a case lacks has really not happened."""
+        is_near = self.pending_count <= _MAX_PENDING_WHEN_JUDGED and not self._is_searching
+        return self._has_caught_up and is_near and self._events.has_room
+
+    @property
+    def _is_searching(self) -> bool:
+        return self.engine_steps is not None and self.engine_steps.is_searching
+
+    def work(self) -> bool:
+        """Take one short step, and return whether another can follow at once."""
+        if not self._events.has_room:
+            return False
+        self._event_steps.work()
+        has_instances = self.engine_steps is not None and self.engine_steps.work()
+        self._has_caught_up = self.is_caught_up or self.is_judged
+        return has_instances or self._event_steps.pending_count > 0
+
+    def refresh(self) -> None:
+        """Catch up if one step may be enough, so that whoever has just sent an event finds it."""
+        if self.pending_count <= EVENTS_AT_ONCE:
+            self.work()
+
+    def read_names(self) -> Names:
+        """Return the activities and systems."""
+        return Names(self.database, self.number)
+
+    def find_stalls(self, now: int) -> dict[int, Stall]:
+        """Return the stalls by the numbers of their activities. The table `stuck_cases` then has their cases."""
+        if self.is_judged:
+            return self.stalls.find(self.monitor, now)
+        self.stalls.forget()
+        return {}

@@ -1,0 +1,1 @@
+"""Follows the logs into the view's SQLite file."""

@@ -1,0 +1,224 @@
+"""Reads the logs from the log server into the file, as far as the node says that they go."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from enum import StrEnum
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.log import frames
+from flowplane_engine.log.client import LogClient, RequestFailed, make_tls_context
+from flowplane_engine.log.server import USER
+from flowplane_engine.log.stream import READ_RECORDS, stream_name
+from flowplane_engine.projection.database import clear_tables, measure_bytes
+from flowplane_engine.projection.projection import OtherLog, Projection
+from flowplane_engine.storage.records import RecordReader
+from flowplane_engine.storage.snapshots import SnapshotDamaged, list_snapshots, read_snapshot
+from flowplane_engine.support.times import SECOND
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.contract.protocol import LogRange, Progress
+    from flowplane_engine.log.client import LogAccess
+
+logger = logging.getLogger(__name__)
+
+# The log server appends nothing while it reads, and the view answers nothing while it stores.
+_READ_BYTES: Final = 128 * 1024
+# With less spare space, the view gives up its tables before the engine has to reject work.
+MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
+_CURRENT_MS: Final = 10 * SECOND
+
+
+class ViewState(StrEnum):
+    """Whether the view shows the present."""
+
+    CURRENT = "current"
+    BEHIND = "behind"
+    REBUILDING = "rebuilding"
+    NO_SPACE = "no_space"
+
+
+class Follower:
+    """Keeps the file up to date.
+
+    Attributes:
+        progress: the node's latest report.
+        as_of: the file has everything up to this time of the engine; 0 until it has caught up for the first time.
+    """
+
+    def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
+        self.progress = progress
+        self.as_of = 0
+        self._reported_at = time.monotonic()
+        self._database = database
+        self._has_news = asyncio.Event()
+        self._has_read = asyncio.Event()
+        self._client: LogClient | None = None
+        self._access: LogAccess | None = None
+        self._should_clear = False
+        self._needed_bytes = 0
+        self._load()
+
+    @property
+    def state(self) -> ViewState:
+        """Whether the view shows the present."""
+        if self._needed_bytes:
+            return ViewState.NO_SPACE
+        if not self.as_of or self._should_clear or min(self.positions.values()) < 0:
+            return ViewState.REBUILDING
+        return ViewState.CURRENT if self.progress.now - self.as_of < _CURRENT_MS else ViewState.BEHIND
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the file has all instances, as they were at `as_of`."""
+        return self.state in (ViewState.CURRENT, ViewState.BEHIND)
+
+    @property
+    def positions(self) -> dict[int, int]:
+        """The last record of each partition that is stored."""
+        return {partition: projection.position for partition, projection in self._projections.items()}
+
+    def follow(self, progress: Progress) -> None:
+        """Read up to the positions in this report."""
+        self.progress, self._reported_at = progress, time.monotonic()
+        self._has_news.set()
+
+    def estimate_now(self) -> int:
+        """Return the engine's time. An idle node reports it only every few seconds."""
+        return self.progress.now + int((time.monotonic() - self._reported_at) * SECOND)
+
+    async def wait_for(self, now: int) -> None:
+        """Return when the file has everything up to this time."""
+        while self.as_of < now:
+            self._has_read.clear()
+            await self._has_read.wait()
+
+    def rebuild(self) -> None:
+        """Forget the history, and read what the log and its snapshots still have."""
+        self._should_clear, self.as_of = True, 0
+        self._has_news.set()
+
+    async def run(self) -> None:
+        """Follow the logs until this is cancelled."""
+        while True:
+            await self._has_news.wait()
+            self._has_news.clear()
+            progress = self.progress
+            if self._should_clear:
+                self._clear()
+            if self._check_space() and progress.is_current:
+                await self._try_to_reach(progress)
+            else:
+                self._verified.clear()
+
+    async def _try_to_reach(self, progress: Progress) -> None:
+        try:
+            reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
+        except RequestFailed:
+            self._access = None
+        except OtherLog:
+            logger.warning("view_rebuilt reason=other_log")
+            self.rebuild()
+        except (LookupError, TypeError, AssertionError):
+            # An event does not fit the tables, and would fail again after the restart.
+            self._clear()
+            raise
+        else:
+            if all(reached) and not self._should_clear:
+                self.as_of = progress.now
+                self._has_read.set()
+
+    def _load(self) -> None:
+        self._projections = {partition: Projection(self._database, partition) for partition in self.progress.logs}
+        self._verified: set[int] = set()
+
+    def _clear(self) -> None:
+        clear_tables(self._database)
+        self._should_clear, self.as_of = False, 0
+        self._load()
+
+    def _check_space(self) -> bool:
+        spare_bytes = self.progress.spare_bytes
+        if spare_bytes >= max(self._needed_bytes, MIN_SPARE_BYTES):
+            self._needed_bytes = 0
+        elif not self._needed_bytes:
+            logger.warning("view_paused reason=no_space")
+            # More than it frees, or it would begin again at once.
+            self._needed_bytes = 2 * (measure_bytes(self._database)[0] + MIN_SPARE_BYTES)
+            self._clear()
+        return not self._needed_bytes
+
+    # One partition ----------------------------------------------------------------------------------------------------
+
+    async def _read(self, partition: int, log: LogRange) -> bool:
+        """Store the records up to the log's end, and return whether that has worked."""
+        projection = self._projections[partition]
+        if not await self._verify(partition, log):
+            return False
+        if projection.position < log.first - 1 and not await self._restore(projection, log):
+            return False
+        reader, position = RecordReader(), projection.position
+        while position < log.last:
+            batches, start, stored = [], position, None
+            for message in await self._fetch(partition, position + 1, min(log.last - position, READ_RECORDS)):
+                if (found := frames.unwrap(message)) is None or found[0] != position + 1:
+                    break
+                position += 1
+                if (batch := reader.read(found[1])) is not None:
+                    batches.append(batch)
+                    stored = position, frames.checksum_of(message)
+            if stored is not None:
+                projection.store_batches(batches, *stored)
+            # A replica lags, or the log was truncated since the report. The next one tells.
+            if position == start or self._should_clear or self.progress.spare_bytes < MIN_SPARE_BYTES:
+                return False
+        return True
+
+    async def _verify(self, partition: int, log: LogRange) -> bool:
+        """Check once that the log has the last stored record. Return false if it cannot tell yet."""
+        projection = self._projections[partition]
+        if partition in self._verified:
+            return True
+        if projection.position > log.last:
+            raise OtherLog
+        if projection.checksum and projection.position >= log.first:
+            messages = await self._fetch(partition, projection.position, 1)
+            if not messages or (found := frames.unwrap(messages[0])) is None or found[0] != projection.position:
+                return False
+            if frames.checksum_of(messages[0]) != projection.checksum:
+                raise OtherLog
+        self._verified.add(partition)
+        return True
+
+    async def _restore(self, projection: Projection, log: LogRange) -> bool:
+        """Continue from the oldest snapshot that the log follows, which leaves the most history."""
+        for position, path in sorted(list_snapshots(Path(log.snapshots)).items()):
+            if position >= log.first - 1:
+                try:
+                    state = read_snapshot(path, position).state
+                except (OSError, ValueError, SnapshotDamaged):
+                    continue
+                logger.info("view_continues_from_snapshot from=%d to=%d", projection.position, position)
+                for _ in projection.restore(state, position):
+                    await asyncio.sleep(0)
+                    if self.progress.spare_bytes < MIN_SPARE_BYTES:
+                        return False
+                return True
+        return False
+
+    async def _fetch(self, partition: int, position: int, limit: int) -> list[bytes]:
+        access = self.progress.access
+        if access is None:
+            raise RequestFailed("no log server")
+        if self._client is None or access != self._access or not self._client.is_connected:
+            if self._client is not None:
+                await self._client.close()
+            self._client, self._access = LogClient(), access
+            tls = make_tls_context(access.identity_file) if access.identity_file else None
+            await self._client.connect(access.address, USER, access.password, tls)
+        return await self._client.read(stream_name(partition), position, limit, _READ_BYTES)

@@ -1,0 +1,123 @@
+"""Stores one partition's batches and snapshots in the tables."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core import events as e
+from flowplane_engine.core.snapshot_events import list_events
+from flowplane_engine.core.snapshot_rows import read_tables
+from flowplane_engine.projection.aggregates import Tallies
+from flowplane_engine.projection.database import key_range, transaction
+from flowplane_engine.projection.elements import Elements
+from flowplane_engine.projection.waits import Waits
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterable, Iterator
+
+    from flowplane_engine.storage.records import StoredBatch
+
+_RESTORED_AT_ONCE: Final = 5000
+_RESTORED_BYTES: Final = 2 * 1024 * 1024
+# What a snapshot lacks has ended while the view was not reading, and the outcome is not known.
+_END_MISSING: Final = (
+    "UPDATE instances SET is_partial = 1 WHERE NOT is_partial AND state = 'active' AND +key BETWEEN :low AND :high",
+    "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
+    "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
+    "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",
+    "DELETE FROM waits WHERE {missing}",
+    "DELETE FROM messages WHERE state = 'buffered' AND {missing}",
+    """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
+        AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = elements.key AND ended_at IS NULL)""",
+)
+
+
+class OtherLog(Exception):
+    """The log is not the one that the file was made from: it was salvaged or replaced."""
+
+
+class Projection:
+    """Applies events. After an exception it must not be used any more.
+
+    Attributes:
+        position, checksum: of the last record that is stored.
+    """
+
+    def __init__(self, database: sqlite3.Connection, partition: int = 1) -> None:
+        self._database = database
+        self._partition = partition
+        self._elements = Elements(database, partition)
+        self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
+        query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
+        stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
+        self.position, self.checksum, self._elements.now = stored
+
+    def store_batches(self, batches: Iterable[StoredBatch], position: int, checksum: int = 0) -> None:
+        """Store the batches that end with the record at this position."""
+        elements = self._elements
+        with transaction(self._database):
+            elements.tallies, elements.is_restoring = Tallies(), False
+            for batch in batches:
+                elements.now = batch.time
+                self._apply(batch.events)
+                elements.end_batch()
+            elements.tallies.store(self._database)
+            self._store_position(position, checksum)
+
+    def restore(self, state: memoryview, position: int) -> Iterator[None]:
+        """Continue from a snapshot, and keep what the tables know of the past. Yields between transactions.
+
+        The position changes last, and a repetition does no harm.
+
+        Raises:
+            OtherLog: the tables have a future that the snapshot has not.
+        """
+        tables, database = read_tables(state), self._database
+        if tables.now < self._elements.now:
+            raise OtherLog
+        events = list_events(tables)
+        self._elements.now, self._elements.is_restoring = tables.now, True
+        database.executescript("DROP TABLE IF EXISTS restored; CREATE TABLE restored (key INTEGER PRIMARY KEY);")
+        # Until the end, the tables match no position of the log. A restart must not continue from the old one.
+        with transaction(database):
+            self._store_position(-1, 0)
+        while some := _take_some(events):
+            with transaction(database):
+                self._apply(some)
+                keys = {(event.key,) for event in some if not isinstance(event, e.ProcessDeployed)}  # type: ignore[attr-defined] # all have one
+                database.executemany("INSERT OR IGNORE INTO restored VALUES (?)", keys)
+            yield
+        if database.execute(
+            "SELECT 1 FROM restored CROSS JOIN instances USING (key) WHERE state != 'active'"
+        ).fetchone():
+            raise OtherLog
+        low, high = key_range(self._partition)
+        missing = "+key BETWEEN :low AND :high AND key NOT IN restored"
+        with transaction(database):
+            for statement in _END_MISSING:
+                database.execute(statement.format(missing=missing), {"now": tables.now, "low": low, "high": high})
+            database.execute("DROP TABLE restored")
+            self._store_position(position, 0)
+
+    def _apply(self, events: Iterable[e.Event]) -> None:
+        find_applier = self._appliers.get
+        for event in events:
+            if (apply := find_applier(type(event))) is not None:
+                apply(event)
+
+    def _store_position(self, position: int, checksum: int) -> None:
+        row = self._partition, position, checksum, self._elements.now
+        self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
+        self.position, self.checksum = position, checksum
+
+
+def _take_some(events: Iterator[e.Event]) -> list[e.Event]:
+    some, size = [], 0
+    for event in islice(events, _RESTORED_AT_ONCE):
+        some.append(event)
+        size += len(event.xml if isinstance(event, e.ProcessDeployed) else getattr(event, "variables", b""))
+        if size > _RESTORED_BYTES:
+            break
+    return some

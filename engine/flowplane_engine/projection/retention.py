@@ -1,0 +1,110 @@
+"""Deletes history by its age and outcome, and sooner if the file grows too large. What is running always stays."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.projection.aggregates import ADD_PACE
+from flowplane_engine.projection.database import TRACE_TABLES, measure_bytes, shrink_file, transaction
+from flowplane_engine.support.times import DAY, HOUR
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Iterator, Sequence
+
+COMPLETED_MS: Final = 7 * DAY
+# Instances that were canceled or had an incident: these are the ones that people ask about.
+TROUBLED_MS: Final = 30 * DAY
+MESSAGES_MS: Final = 30 * DAY
+# The past by which stalls are judged. It has several of each weekday.
+PAST_MS: Final = 8 * 7 * DAY
+_ACTIVITY_MS: Final = 25 * HOUR
+_PACE_BY_MINUTE_MS: Final = 3 * HOUR
+_AT_ONCE: Final = 500
+_MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
+
+_HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
+# The order in which they make room.
+_OUTCOMES: Final = (
+    (f"state = 'completed' AND NOT {_HAD_INCIDENT}", COMPLETED_MS),
+    ("state = 'unknown'", COMPLETED_MS),
+    ("state = 'completed'", TROUBLED_MS),
+    ("state = 'canceled'", TROUBLED_MS),
+)
+
+
+def delete_old(database: sqlite3.Connection, now: int) -> Iterator[None]:
+    """Delete what has outlived its retention. Yields between transactions."""
+    for outcome, age in _OUTCOMES:
+        while _delete_instances(database, outcome, now - age):
+            yield
+    while _delete_messages(database, now - MESSAGES_MS):
+        yield
+    with transaction(database):
+        _merge_pace(database, now - _PACE_BY_MINUTE_MS)
+        database.execute("DELETE FROM activity WHERE minute < ?", (now - _ACTIVITY_MS,))
+        database.execute("DELETE FROM pace WHERE slot < ?", (now - PAST_MS,))
+        database.execute("DELETE FROM presence WHERE until < ?", (now - PAST_MS,))
+        database.execute("DELETE FROM workers WHERE seen_at < ?", (now - COMPLETED_MS,))
+
+
+def make_room(
+    database: sqlite3.Connection, max_bytes: int, now: int, measure_exempt: Callable[[], int] = int
+) -> Iterator[None]:
+    """Delete the oldest history until the file is this small, or has none left. Yields between transactions.
+
+    `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
+    """
+    for outcome, _ in _OUTCOMES:
+        while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_instances(
+            database, outcome, now + 1
+        ):
+            # Messages are kept as far back as the instances that they belong to.
+            (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
+            _delete_messages(database, min(oldest or now, now - HOUR))
+            yield
+    while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_messages(database, now + 1):
+        yield
+    if measure_bytes(database)[1] > _MAX_UNUSED_BYTES:
+        shrink_file(database)
+
+
+def _delete_instances(database: sqlite3.Connection, outcome: str, before: int) -> bool:
+    query = f"SELECT key FROM instances WHERE {outcome} AND started_at < ?1 AND ended_at < ?1 ORDER BY started_at"
+    keys = database.execute(f"{query} LIMIT {_AT_ONCE}", (before,)).fetchall()
+    delete_instances(database, keys)
+    return bool(keys)
+
+
+def delete_instances(database: sqlite3.Connection, keys: Sequence[tuple[int]]) -> None:
+    """Delete instances that have ended."""
+    with transaction(database):
+        database.executemany("DELETE FROM tree_sizes WHERE root = ?", keys)
+        for table in ("elements", "variables", "incidents"):
+            database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
+        database.executemany("DELETE FROM instances WHERE key = ?", keys)
+        # Afterwards, so that an export can count the instances whose spans it loses.
+        for table in TRACE_TABLES:
+            database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
+
+
+def _delete_messages(database: sqlite3.Connection, before: int) -> bool:
+    ended = "SELECT key FROM messages WHERE state IN ('received', 'late', 'unmatched') AND published_at < ? LIMIT ?"
+    unused = "SELECT name, correlation_key FROM topics WHERE seen_at < ? LIMIT ?"
+    values, changes = (before, 4 * _AT_ONCE), database.total_changes
+    with transaction(database):
+        database.execute(f"DELETE FROM messages WHERE key IN ({ended})", values)
+        database.execute(f"DELETE FROM topics WHERE (name, correlation_key) IN ({unused})", values)
+    return database.total_changes > changes
+
+
+def _merge_pace(database: sqlite3.Connection, before: int) -> None:
+    """Merge the minutes of each earlier hour."""
+    minutes = f"FROM pace WHERE slot < ? AND slot % {HOUR} != 0"
+    merged = database.execute(
+        f"SELECT step, slot - slot % {HOUR}, sum(count), sum(log_sum), max(longest), longest_ended_at {minutes} "
+        "GROUP BY 1, 2",
+        (before,),
+    ).fetchall()
+    database.execute(f"DELETE {minutes}", (before,))
+    database.executemany(ADD_PACE, merged)

@@ -1,0 +1,202 @@
+"""Applies the events of jobs, timers, subscriptions, incidents and messages."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core import events as e
+from flowplane_engine.projection.aggregates import Change
+from flowplane_engine.projection.database import key_range
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable
+
+    from flowplane_engine.projection.elements import Elements
+
+# Of names, correlation keys and messages, which clients choose.
+_MAX_NAME_LENGTH: Final = 1000
+_MAX_MESSAGE_LENGTH: Final = 4000
+_FORGET_FUTURE: Final = (
+    "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
+    "UPDATE waits SET since = ?1 WHERE since > ?1",
+    "UPDATE workers SET seen_at = ?1 WHERE seen_at > ?1",
+    "DELETE FROM presence WHERE since > ?1",
+    "UPDATE presence SET until = ?1 WHERE until > ?1",
+    "DELETE FROM pace WHERE slot > ?1",
+    "DELETE FROM activity WHERE minute > ?1",
+)
+
+
+class Waits:
+    """Writes the tables `waits`, `incidents`, `messages` and `topics`."""
+
+    def __init__(self, database: sqlite3.Connection, elements: Elements, partition: int) -> None:
+        self._execute = database.execute
+        self._elements = elements
+        self._keys = key_range(partition)
+
+    @property
+    def appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
+        """The functions that apply events."""
+        return {
+            e.JobCreated: self._create_job,
+            e.JobActivated: self._activate_job,
+            e.JobReleased: self._release_job,
+            e.JobFailed: self._fail_job,
+            e.JobRetriesUpdated: self._update_retries,
+            e.JobDeadlineUpdated: lambda event: self._set_due(event.key, event.deadline),
+            e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
+            e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
+            e.MessageSubscribed: self._subscribe_to_message,
+            e.SignalSubscribed: lambda event: self._subscribe("signal", event, event.name),
+            e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
+            e.IncidentRaised: self._raise_incident,
+            e.WaitEnded: self._end_wait,
+            e.RemoteSubscribed: lambda event: self._add_topic(
+                event.subscription.name, event.subscription.correlation_key
+            ),
+            e.MessagePublished: self._publish_message,
+            e.MessageCorrelated: self._correlate_message,
+            e.MessageReturned: self._return_message,
+            e.MessageExpired: self._expire_message,
+            e.ClockSetBack: self._shift_times,
+        }
+
+    # Jobs -------------------------------------------------------------------------------------------------------------
+
+    def _create_job(self, event: e.JobCreated) -> None:
+        instance, step = self._elements.locate(event.owner_key)
+        self._execute(
+            "INSERT OR IGNORE INTO waits VALUES (?, 'job', ?, ?, ?, ?, NULL, ?, NULL, 'ready', ?)",
+            (event.key, event.owner_key, instance, step, _cut(event.type), self._elements.now, event.retries),
+        )
+
+    def _activate_job(self, event: e.JobActivated) -> None:
+        self._set_job_state(event.key, "activated", event.deadline)
+        if not self._elements.is_restoring:
+            owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
+            query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
+            self._execute(query, (event.worker, owner))
+            self._elements.tallies.add_worker(job_type, event.worker, self._elements.now)
+
+    def _release_job(self, event: e.JobReleased) -> None:
+        self._set_job_state(event.key, "ready", 0)
+
+    def _fail_job(self, event: e.JobFailed) -> None:
+        state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
+        self._set_job_state(event.key, state, event.retry_at)
+        self._update_retries(event)
+        if not self._elements.is_restoring:
+            self._elements.traces.add_failure(event, self._elements.now)
+        if event.message:
+            query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
+            self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
+
+    def _set_job_state(self, key: int, state: str, due: int) -> None:
+        self._execute(
+            "UPDATE waits SET since = CASE state WHEN ?1 THEN since ELSE ?2 END, state = ?1, due = ?3 WHERE key = ?4",
+            (state, self._elements.now, due or None, key),
+        )
+
+    def _update_retries(self, event: e.JobRetriesUpdated | e.JobFailed) -> None:
+        self._execute("UPDATE waits SET retries = ? WHERE key = ?", (event.retries, event.key))
+
+    # Timers and subscriptions -----------------------------------------------------------------------------------------
+
+    def _subscribe(
+        self,
+        kind: str,
+        event: e.TimerStarted | e.MessageSubscribed | e.SignalSubscribed | e.ConditionSubscribed,
+        name: str,
+        *,
+        correlation_key: str | None = None,
+        due: int | None = None,
+    ) -> None:
+        instance, owner_step = self._elements.locate(event.owner_key)
+        step = self._elements.definitions.find_step(owner_step).first_step + event.element
+        self._execute(
+            "INSERT OR IGNORE INTO waits VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL)",
+            (event.key, kind, event.owner_key, instance, step, _cut(name), correlation_key, self._elements.now, due),
+        )
+
+    def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
+        self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
+        self._add_topic(event.name, event.correlation_key)
+
+    def _set_due(self, key: int, due: int) -> None:
+        self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
+
+    def _shift_times(self, event: e.ClockSetBack) -> None:
+        values = event.milliseconds, *self._keys
+        self._execute("UPDATE waits SET due = max(due - ?, 1) WHERE key BETWEEN ? AND ? AND due IS NOT NULL", values)
+        self._execute(
+            "UPDATE messages SET expires_at = expires_at - ? WHERE key BETWEEN ? AND ? AND state = 'buffered'", values
+        )
+        # These times were wrong, and nothing would be overdue until they have come.
+        for statement in _FORGET_FUTURE:
+            self._execute(statement, (self._elements.now,))
+
+    # Incidents --------------------------------------------------------------------------------------------------------
+
+    def _raise_incident(self, event: e.IncidentRaised) -> None:
+        elements, reason = self._elements, event.reason.name.lower()
+        instance, step = elements.locate(event.owner_key)
+        self._execute(
+            "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
+            (event.key, event.owner_key, instance, step, reason, elements.now, event.message[:_MAX_MESSAGE_LENGTH]),
+        )
+        elements.order.note_start(event.key)
+        self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
+        elements.tallies.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
+
+    def _end_wait(self, event: e.WaitEnded) -> None:
+        if self._execute("DELETE FROM waits WHERE key = ?", (event.key,)).rowcount:
+            return
+        # Postponed steps are not stored.
+        if incident := self._execute("SELECT owner, step FROM incidents WHERE key = ?", (event.key,)).fetchone():
+            elements, (owner, step) = self._elements, incident
+            self._execute("UPDATE incidents SET ended_at = ? WHERE key = ?", (elements.now, event.key))
+            self._execute(
+                "UPDATE elements SET waiting_since = ?1 WHERE key = ?2 "
+                "AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = ?2 AND ended_at IS NULL)",
+                (elements.now, owner),
+            )
+            elements.tallies.count(Change.RESOLVED, elements.definitions.find_step(step).process_id, elements.now)
+
+    # Messages ---------------------------------------------------------------------------------------------------------
+
+    def _add_topic(self, name: str, correlation_key: str) -> None:
+        row = _cut(name), _cut(correlation_key), self._elements.now
+        self._execute("INSERT OR REPLACE INTO topics VALUES (?, ?, ?)", row)
+
+    def _publish_message(self, event: e.MessagePublished) -> None:
+        self._execute(
+            "INSERT OR IGNORE INTO messages VALUES (?, ?, ?, 'buffered', ?, ?, NULL)",
+            (event.key, _cut(event.name), _cut(event.correlation_key), self._elements.now, event.expires_at),
+        )
+
+    def _correlate_message(self, event: e.MessageCorrelated) -> None:
+        values = self._elements.now, event.key
+        self._execute("UPDATE messages SET state = 'received', ended_at = ? WHERE key = ? AND ended_at IS NULL", values)
+        self._execute(
+            "INSERT OR REPLACE INTO topics SELECT name, correlation_key, ? FROM messages WHERE key = ?", values
+        )
+
+    def _return_message(self, event: e.MessageReturned) -> None:
+        self._execute("UPDATE messages SET state = 'buffered', ended_at = NULL WHERE key = ?", (event.key,))
+
+    def _expire_message(self, event: e.MessageExpired) -> None:
+        if event.is_deleted:
+            self._execute("DELETE FROM messages WHERE key = ? AND state = 'buffered'", (event.key,))
+        # If an instance has waited for it once, it is a duplicate or came after a timeout.
+        self._execute(
+            """UPDATE messages SET ended_at = ?, state = CASE WHEN EXISTS (
+                SELECT 1 FROM topics WHERE name = messages.name AND correlation_key = messages.correlation_key
+            ) THEN 'late' ELSE 'unmatched' END WHERE key = ? AND state = 'buffered'""",
+            (self._elements.now, event.key),
+        )
+
+
+def _cut(name: str) -> str:
+    return name[:_MAX_NAME_LENGTH]

@@ -1,0 +1,115 @@
+"""The list of process instances."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
+
+import msgspec
+
+from flowplane_engine.queries.request import Key, Scope
+from flowplane_engine.queries.rows import Listing, Page
+from flowplane_engine.queries.tokens import describe_tokens
+from flowplane_engine.queries.variable_filters import compile_condition
+
+if TYPE_CHECKING:
+    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+
+INSTANCE: Final = """
+SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,
+    i.ended_at, i.is_partial, (SELECT instance FROM elements WHERE key = i.caller) AS parent_key, i.root AS root_key,
+    (SELECT count(*) FROM incidents WHERE instance = i.key AND +ended_at IS NULL) AS incident_count
+FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
+_ENDED: Final = ("completed", "canceled", "unknown")
+_STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
+_TOKENS_IN_A_ROW: Final = 3
+# Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
+_FEW: Final = 5000
+
+
+class InstanceFilter(Page, kw_only=True):
+    """Which instances are asked for."""
+
+    state: Literal["", "active", "incident", "stuck", "ended", "completed", "canceled", "unknown"] = ""
+    process: str = ""
+    definition: Key | None = None
+    element: str = ""
+    stall: str = ""
+    variable: Annotated[list[str], msgspec.Meta(max_length=10)] = []
+    message: str = ""
+    key: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
+    incident: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
+    root: Key | None = None
+    started_after: datetime | None = None
+    started_before: datetime | None = None
+
+
+def select_instances(request: ViewRequest, wanted: InstanceFilter) -> Listing:
+    """Return the listing of the instances that match, the newest first. Raises `Refused`."""
+    is_open = wanted.element or wanted.stall
+    states = _STATES.get(wanted.state, (wanted.state,))
+    variants = [f"state = '{state}'" for state in states if state == "active" or not is_open]
+    listing = Listing("instances", ("started_at", "key"), is_descending=True, variants=variants)
+    listing.filter("definition = ?", wanted.definition)
+    listing.filter("process_id = ?" if wanted.definition is None else "+process_id = ?", wanted.process)
+    listing.filter("started_at >= ?", wanted.started_after)
+    listing.filter("started_at < ?", wanted.started_before)
+    for keys, values, test in _list_subsets(request, wanted):
+        (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
+        if count < _FEW:
+            listing.table = "instances NOT INDEXED"
+        listing.require(f"key IN ({keys})" if count < _FEW else test or f"+key IN ({keys})", *values)
+    return listing
+
+
+def select_incidents(request: ViewRequest, wanted: InstanceFilter) -> tuple[str, list[Any]] | None:
+    """Return the condition on open incidents with its values, if the filter means only some of them."""
+    conditions: list[str] = []
+    values: list[Any] = []
+    if wanted.message:
+        conditions.append("contains_text(message, ?)")
+        values.append(wanted.message)
+    if wanted.incident:
+        conditions.append(f"key IN ({', '.join(map(str, wanted.incident))})")
+    for stall in request.view.stalls.find(request.now) if wanted.stall else ():
+        if stall.id == wanted.stall and stall.tokens and stall.tokens.table == "incidents":
+            conditions.append(stall.tokens.condition)
+            values += stall.tokens.values
+    return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
+
+
+def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[str, list[Any], str]]:
+    """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
+    subsets: list[tuple[str, list[Any], str]] = []
+    if wanted.state == "incident":
+        test = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
+        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], test))
+    if wanted.element:
+        steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
+        subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
+    if wanted.stall or wanted.state == "stuck":
+        subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
+    if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
+        subsets.append((f"SELECT instance FROM incidents WHERE {incidents[0]}", incidents[1], ""))
+    if wanted.key:
+        subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
+    if wanted.root is not None:
+        subsets.append(("SELECT key FROM instances WHERE root = ? UNION ALL SELECT ?", [wanted.root] * 2, ""))
+    for text in wanted.variable:
+        request.require(Scope.READ_VARIABLES)
+        condition, values = compile_condition(text)
+        own = f"SELECT 1 FROM variables WHERE instance = instances.key AND +{condition}"
+        subsets.append((f"SELECT instance FROM variables WHERE {condition}", values, f"EXISTS ({own})"))
+    return subsets
+
+
+def _list_instances(request: ViewRequest) -> Json:
+    wanted = request.read_query(InstanceFilter)
+    page = select_instances(request, wanted).read(request.database, wanted, INSTANCE)
+    for item in page["items"]:
+        is_active = item["state"] == "active"
+        item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
+    return page
+
+
+ROUTES: Final[Routes] = {"GET instances": _list_instances}

@@ -1,0 +1,99 @@
+"""The processes, their versions, and how many tokens stand at each element."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.queries.request import Input, Key, not_found
+from flowplane_engine.queries.rows import read_rows
+from flowplane_engine.support.times import DAY, HOUR
+
+if TYPE_CHECKING:
+    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+
+_MAX_PROCESSES: Final = 1000
+_MAX_VERSIONS: Final = 200
+_HOURS: Final = 24
+# SQLite takes the other columns from the row that has the maximum.
+_LATEST: Final = """
+SELECT process_id, name, max(version) AS version, key AS definition_key, deployed_at FROM definitions GROUP BY 1"""
+_VERSIONS: Final = f"""
+SELECT key AS definition_key, version, name, deployed_at,
+    (SELECT count(*) FROM instances WHERE definition = d.key AND state = 'active') AS open_count
+FROM definitions d WHERE process_id = ? ORDER BY version = ? DESC, version DESC LIMIT {_MAX_VERSIONS}"""
+_INCIDENTS: Final = """
+SELECT s.{group}, count(*) FROM incidents i CROSS JOIN steps s ON s.id = i.step
+WHERE i.ended_at IS NULL AND {condition} GROUP BY 1"""
+_ELEMENTS: Final = """
+SELECT element_id, name, kind, (SELECT count(*) FROM elements WHERE step = s.id AND ended_at IS NULL) AS open_count
+FROM steps s WHERE process_id = ? AND definition = ? AND role NOT IN ('process', 'hidden') ORDER BY id"""
+_PACE: Final = """
+SELECT sum(log_sum) / sum(count) FROM steps s CROSS JOIN pace ON step = s.id
+WHERE s.process_id = ?1 AND s.element_id = ?1 AND slot >= ?2"""
+
+
+class _Version(Input, kw_only=True):
+    version: Key | None = None
+
+
+def list_processes(request: ViewRequest, limit: int) -> tuple[list[Json], int]:
+    """Return the processes that were active most recently, and the number of all."""
+    database = request.database
+    last_active = dict(database.execute("SELECT process_id, max(minute) FROM activity GROUP BY 1"))
+    everything = read_rows(database, _LATEST)
+    everything.sort(key=lambda it: (last_active.get(it["process_id"], 0), it["deployed_at"]), reverse=True)
+    incidents = dict(database.execute(_INCIDENTS.format(group="process_id", condition="1")))
+    started = _count_starts(request)
+    items = everything[:limit]
+    for item in items:
+        process_id = item["process_id"]
+        query = "SELECT count(*) FROM instances WHERE process_id = ? AND state = 'active'"
+        (item["open_count"],) = database.execute(query, (process_id,)).fetchone()
+        item["is_paused"] = process_id in request.view.follower.progress.paused
+        item["incident_count"] = incidents.get(process_id, 0)
+        item["started_by_hour"] = started.get(process_id, [0] * _HOURS)
+        (mean,) = database.execute(_PACE, (process_id, request.now - 7 * DAY)).fetchone()
+        item["typical_ms"] = None if mean is None else round(math.exp(mean))
+    return items, len(everything)
+
+
+def _count_starts(request: ViewRequest) -> dict[str, list[int]]:
+    """Return each process's starts in the last 24 hours of the clock, ending with the current one."""
+    first = request.now // HOUR - _HOURS + 1
+    query = f"SELECT process_id, minute / {HOUR}, sum(started) FROM activity WHERE minute BETWEEN ? AND ? GROUP BY 1, 2"
+    started: dict[str, list[int]] = {}
+    for process_id, hour, count in request.database.execute(query, (first * HOUR, request.now)):
+        started.setdefault(process_id, [0] * _HOURS)[hour - first] = count
+    return started
+
+
+def _list(request: ViewRequest) -> Json:
+    request.read_query(Input)
+    items, total = list_processes(request, _MAX_PROCESSES)
+    return {"items": items, "total": total}
+
+
+def _get_process(request: ViewRequest) -> Json:
+    database, process_id, wanted = request.database, request.name, request.read_query(_Version).version
+    versions = read_rows(database, _VERSIONS, (process_id, wanted or 0))
+    if not versions or wanted not in (None, versions[0]["version"]):
+        raise not_found(f"The view has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
+    chosen, key = versions[0], int(versions[0]["definition_key"])
+    incidents = dict(database.execute(_INCIDENTS.format(group="element_id", condition="s.definition = ?"), (key,)))
+    # The items of a multi-instance activity come after the element that holds them, and take its place.
+    elements = {row.pop("element_id"): row for row in read_rows(database, _ELEMENTS, (process_id, key))}
+    for element_id, element in elements.items():
+        element["incident_count"] = incidents.get(element_id, 0)
+    return {
+        "process_id": process_id,
+        **chosen,
+        "is_paused": process_id in request.view.follower.progress.paused,
+        "incident_count": sum(incidents.values()),
+        "started_by_hour": _count_starts(request).get(process_id, [0] * _HOURS),
+        "elements": elements,
+        "versions": sorted(versions, key=lambda it: it["version"], reverse=True),
+    }
+
+
+ROUTES: Final[Routes] = {"GET processes": _list, "GET processes/{}": _get_process}

@@ -1,0 +1,124 @@
+"""Reads rows as JSON objects, and lists of them page by page."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
+
+import msgspec
+
+from flowplane_engine.queries.request import Input, Refused
+from flowplane_engine.support.times import to_datetime, to_ms
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Sequence
+
+    from flowplane_engine.queries.request import Json
+
+# Counting further would take longer than finding the page.
+MAX_TOTAL: Final = 1000
+# Where a row is in the model. It needs the tables `steps s` and `definitions d`.
+PLACE: Final = "s.process_id, d.name AS process_name, d.version, s.element_id, s.name AS element_name"
+JOIN_PLACE: Final = "CROSS JOIN steps s ON s.id = {step} CROSS JOIN definitions d ON d.key = s.definition"
+
+
+class Page(Input, kw_only=True):
+    """Which part of a list is asked for."""
+
+    limit: Annotated[int, msgspec.Meta(ge=1, le=1000)] = 50
+    cursor: str = ""
+    order: Literal["asc", "desc"] | None = None
+
+
+def read_rows(database: sqlite3.Connection, query: str, values: Sequence[Any] = ()) -> list[Json]:
+    """Return a query's rows. A column's name tells its type: `*_at` is a time, `*key` a text, `is_*` true or false."""
+    cursor = database.execute(query, values)
+    names = [column[0] for column in cursor.description]
+    return [{name: convert(name, value) for name, value in zip(names, row, strict=True)} for row in cursor]
+
+
+def convert(name: str, value: Any) -> Any:
+    """Return a column's value for JSON."""
+    if value is None:
+        return None
+    # JavaScript's numbers cannot hold every key.
+    if name.endswith("key"):
+        return str(value)
+    if name.endswith("_at"):
+        return to_datetime(value)
+    return bool(value) if name.startswith("is_") else value
+
+
+@dataclass(slots=True)
+class Listing:
+    """The rows of one table that match some conditions, ordered by a number and then by a unique one.
+
+    Attributes:
+        variants: a row must match one of these. Each is searched alone, so that it can use an index for the order.
+    """
+
+    table: str
+    order: tuple[str, str]
+    is_descending: bool = False
+    conditions: list[str] = field(default_factory=list)
+    values: list[Any] = field(default_factory=list)
+    variants: Sequence[str] = ("1",)
+
+    def require(self, condition: str, *values: Any) -> None:
+        """Add a condition."""
+        self.conditions.append(condition)
+        self.values += values
+
+    def filter(self, condition: str, value: object) -> None:
+        """Add a condition if its value is given."""
+        if value is not None and value != "":
+            self.require(condition, to_ms(value) if isinstance(value, datetime) else value)
+
+    def filter_place(self, step: str, process_id: str, element_id: str) -> None:
+        """Add the condition that a column is a step of this process or element, if any is given."""
+        if process_id or element_id:
+            steps = "SELECT id FROM steps WHERE ? IN ('', process_id) AND ? IN ('', element_id)"
+            self.require(f"{step} IN ({steps})", process_id, element_id)
+
+    def find(self, database: sqlite3.Connection, page: Page, limit: int) -> list[tuple[int, int]]:
+        """Return the positions of the rows after a page's cursor. The second number of each is unique."""
+        is_descending = self.is_descending if page.order is None else page.order == "desc"
+        columns, after, values = ", ".join(self.order), "1", self.values
+        if page.cursor:
+            if (position := re.fullmatch(r"(-?[0-9]{1,18})_([0-9]{1,18})", page.cursor)) is None:
+                raise Refused("The cursor is not valid. Use the next_cursor of the previous page.")
+            after, values = (
+                f"({columns}) {'<' if is_descending else '>'} (?, ?)",
+                [*values, *map(int, position.groups())],
+            )
+        order = ", ".join(f"{column} {'DESC' if is_descending else 'ASC'}" for column in dict.fromkeys(self.order))
+        queries = (
+            f"SELECT {columns} {rows} AND {after} ORDER BY {order} LIMIT {limit}" for rows in self._list_sources()
+        )
+        return sorted((row for query in queries for row in database.execute(query, values)), reverse=is_descending)[
+            :limit
+        ]
+
+    def read(self, database: sqlite3.Connection, page: Page, query: str) -> Json:
+        """Return a page. `query` gives the item for the unique number of a row."""
+        found = self.find(database, page, page.limit + 1)
+        total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)
+        return {
+            "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
+            "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,
+            "total": min(total, MAX_TOTAL),
+            "is_total_exact": total <= MAX_TOTAL,
+        }
+
+    def _count(self, database: sqlite3.Connection) -> int:
+        total = 0
+        for rows in self._list_sources():
+            query = f"SELECT count(*) FROM (SELECT 1 {rows} LIMIT {MAX_TOTAL + 1 - total})"
+            total += database.execute(query, self.values).fetchone()[0]
+        return total
+
+    def _list_sources(self) -> list[str]:
+        return [f"FROM {self.table} WHERE {' AND '.join([it, *self.conditions])}" for it in self.variants]

@@ -1,0 +1,174 @@
+"""What each kind of repair asks of the engine, and how the view shows that it has worked."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
+
+import msgspec
+
+from flowplane_engine.contract.protocol import Command
+from flowplane_engine.projection.elements import store_value
+from flowplane_engine.queries.request import Key
+
+if TYPE_CHECKING:
+    import sqlite3
+
+_Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+_Variables: TypeAlias = dict[str, msgspec.Raw]
+_AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
+
+
+class NothingToDo(Exception):
+    """An instance is not in the state that the repair is for."""
+
+
+class RepairFailed(Exception):
+    """The commands have taken effect, but have not helped."""
+
+
+class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_only=True):
+    """A kind of repair."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """Return the commands for an active instance. Raises `NothingToDo`."""
+        raise NotImplementedError
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """Return what the view shows instead of success, or "". `last_key` was the instance's before the commands.
+
+        Raises:
+            RepairFailed: waiting will not help.
+        """
+        raise NotImplementedError
+
+
+class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
+    """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
+
+    element: str = ""
+    retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000)] = 1
+    variables: _Variables = {}
+    incidents: frozenset[Key] | None = None
+
+    def includes(self, incident: int) -> bool:
+        """Return whether `incidents` allows this one."""
+        return self.incidents is None or incident in self.incidents
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        query = f"SELECT key, owner FROM incidents WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
+        commands = []
+        for key, owner in database.execute(query, (instance, self.element)).fetchall():
+            if not self.includes(key):
+                continue
+            if self.variables:
+                commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
+            for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
+                commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
+            commands.append(_command("POST", f"incidents/{key}/resolution"))
+        if not commands:
+            such = "" if self.incidents is None else "such "
+            raise NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
+        return commands
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`. An incident that has come back has a new key, and one further on is another matter."""
+        rows = database.execute(
+            f"SELECT key, owner, ended_at, message FROM incidents WHERE instance = ? AND owner <= ? AND {_AT_ELEMENT}",
+            (instance, last_key, self.element),
+        ).fetchall()
+        owners = {owner for key, owner, *_ in rows if self.includes(key)}
+        for key, owner, ended_at, message in rows:
+            if ended_at is None and key > last_key and owner in owners:
+                raise RepairFailed(f"The incident has come back: {message}")
+            if ended_at is None and self.includes(key):
+                return "The incident is still open."
+        return ""
+
+
+class Cancel(Action, tag="cancel", kw_only=True):
+    """Cancels the instance."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        return [_command("POST", f"process-instances/{instance}/cancellation")]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        is_active = database.execute("SELECT 1 FROM instances WHERE key = ? AND state = 'active'", (instance,))
+        return "The instance is running." if is_active.fetchone() else ""
+
+
+class SetVariables(Action, tag="set_variables", kw_only=True):
+    """Sets variables of the instance, or of one of its open elements."""
+
+    variables: Annotated[_Variables, msgspec.Meta(min_length=1)]
+    scope_key: Key | None = None
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        scope = self.scope_key or instance
+        if not database.execute("SELECT 1 FROM elements WHERE key = ? AND instance = ?", (scope, instance)).fetchone():
+            raise NothingToDo(f"It has no element with the key {scope}.")
+        return [_command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
+        for name, value in self.variables.items():
+            if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (
+                store_value(value),
+            ):
+                return f"The variable {name!r} has another value."
+        return ""
+
+
+class Move(Action, tag="move", kw_only=True):
+    """Moves all tokens from one element to another."""
+
+    source: _Id
+    target: _Id
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not self._has_token(database, instance, 2**63 - 1):
+            raise NothingToDo(f"It has no token at {self.source!r}.")
+        move = {"sourceElementInstruction": {"sourceElementId": self.source}, "targetElementId": self.target}
+        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=[move])]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        return f"The token is still at {self.source!r}." if self._has_token(database, instance, last_key) else ""
+
+    def _has_token(self, database: sqlite3.Connection, instance: int, last_key: int) -> bool:
+        query = f"SELECT 1 FROM elements WHERE instance = ? AND +ended_at IS NULL AND key <= ? AND {_AT_ELEMENT}"
+        return bool(database.execute(query, (instance, last_key, self.source)).fetchone())
+
+
+class Migrate(Action, tag="migrate", kw_only=True):
+    """Migrates the instance to another definition. `elements` maps the ids that differ there."""
+
+    definition_key: Key
+    elements: dict[_Id, _Id] = {}
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not self.find_problem(database, instance, 0):
+            raise NothingToDo("It runs on this version already.")
+        mappings = [{"sourceElementId": old, "targetElementId": new} for old, new in self.elements.items()]
+        body = {"targetProcessDefinitionKey": self.definition_key, "mappingInstructions": mappings}
+        return [_command("POST", f"process-instances/{instance}/migration", **body)]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        query = "SELECT 1 FROM instances WHERE key = ? AND definition != ?"
+        return (
+            "It runs on another version." if database.execute(query, (instance, self.definition_key)).fetchone() else ""
+        )
+
+
+AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
+
+
+def _command(method: str, path: str, **body: Any) -> Command:
+    return Command(method, f"/v2/{path}", msgspec.json.encode(body))

@@ -1,0 +1,206 @@
+"""Works through the repairs, a few instances at a time. They are stored, so a restart continues them."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.projection.database import count_rebuilds, transaction
+from flowplane_engine.projection.retention import TROUBLED_MS
+from flowplane_engine.repairs.actions import AnyAction, Cancel, NothingToDo, RepairFailed, Retry
+from flowplane_engine.support.times import MINUTE, SECOND
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from flowplane_engine.contract.protocol import Answer, Command
+    from flowplane_engine.projection.follower import Follower
+
+# The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
+_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
+    created_at INT, stopped_at INT, rebuilds INT);
+CREATE TABLE IF NOT EXISTS repair_items (repair INT, instance INT, state TEXT, changed_at INT, last_key INT,
+    message TEXT, PRIMARY KEY (repair, instance));
+CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
+"""
+_ITEMS: Final = """
+SELECT repair, instance, changed_at, last_key FROM repair_items
+WHERE state = ? ORDER BY repair DESC, rowid DESC LIMIT ?"""
+_LAST_KEY: Final = """
+SELECT max(key)
+FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
+_OUTDATED: Final = """
+SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1)
+    AND EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"""
+_AT_ONCE: Final = 20
+# With the above, at most 200 instances a second, which leaves the engine to its clients.
+_PAUSE_SECONDS: Final = 0.1
+_CANCELLATIONS: Final = f"""
+SELECT repair, instance FROM repair_items
+WHERE state = 'pending' AND repair IN (SELECT id FROM repairs WHERE type = 'cancel')
+ORDER BY repair DESC, rowid DESC LIMIT {_AT_ONCE}"""
+# A view that is still called current may lack the instances of the last seconds.
+_MAX_LAG_MS: Final = SECOND
+_MAX_CHECKED: Final = 2000
+# A worker that fails again does so soon.
+_RETRY_SETTLES_MS: Final = 2 * SECOND
+_PATIENCE_MS: Final = 10 * SECOND
+
+
+class RepairRunner:
+    """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
+
+    def __init__(
+        self, database: sqlite3.Connection, follower: Follower, send: Callable[[Command], Awaitable[Answer]]
+    ) -> None:
+        database.executescript(_TABLES)
+        self._database = database
+        self._follower = follower
+        self._send = send
+        self._has_work = asyncio.Event()
+
+    def add(self, action: AnyAction, instances: Sequence[int], requested_by: str) -> int:
+        """Store a repair and return its id."""
+        now, kind = self._follower.progress.now, action.__struct_config__.tag
+        with transaction(self._database):
+            rebuilds = count_rebuilds(self._database)
+            # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
+            if isinstance(action, Retry) and action.incidents is not None:
+                rebuilds = ~rebuilds
+            values = kind, msgspec.json.encode(action), requested_by, now, rebuilds
+            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
+            # They are taken from the end.
+            items = ((repair, instance, now) for instance in reversed(instances))
+            self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
+        self._has_work.set()
+        assert repair is not None
+        return repair
+
+    def stop(self, repair: int) -> None:
+        """Skip the instances that a repair has not begun with."""
+        with transaction(self._database):
+            skip = "UPDATE repair_items SET state = 'skipped', message = ? WHERE state = 'pending' AND repair = ?"
+            if self._database.execute(skip, ("The repair was stopped.", repair)).rowcount:
+                values = self._follower.progress.now, repair
+                self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ?", values)
+
+    def delete_old(self, now: int) -> None:
+        """Delete the repairs that are older than the instances that they were for."""
+        with transaction(self._database):
+            old, values = "FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,)
+            self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
+            self._database.execute(f"DELETE {old}", values)
+
+    async def run(self) -> None:
+        """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
+        while True:
+            self._has_work.clear()
+            self._stop_outdated()
+            sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
+            pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
+            if not sent and not pending:
+                await self._has_work.wait()
+                continue
+            follower = self._follower
+            lags = follower.state != "current" or follower.progress.now - follower.as_of > _MAX_LAG_MS
+            if lags and (items := self._database.execute(_CANCELLATIONS).fetchall()):
+                await asyncio.gather(*(self._cancel_unseen(*item) for item in items))
+            # A plan needs the present, and a view that is rebuilt knows no instance yet.
+            elif follower.state == "current":
+                repairs = {item[0] for item in (*sent, *pending)}
+                if len(actions := self._read_actions(repairs)) < len(repairs):
+                    continue
+                with transaction(self._database):
+                    for repair, *item in sent:
+                        self._check(actions[repair], repair, *item)
+                    plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
+                await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
+            await asyncio.sleep(_PAUSE_SECONDS)
+
+    async def _cancel_unseen(self, repair: int, instance: int) -> None:
+        """Cancel an instance whose present the view does not have. The engine's answer decides."""
+        self._mark(repair, instance, "sent")
+        answer = await self._send(*Cancel().plan(self._database, instance))
+        if answer.status < HTTPStatus.BAD_REQUEST:
+            self._mark(repair, instance, "succeeded")
+            return
+        state = "skipped" if answer.status == HTTPStatus.NOT_FOUND else "failed"
+        self._mark(repair, instance, state, msgspec.json.decode(answer.body)["detail"])
+
+    def _stop_outdated(self) -> None:
+        """After a restore, a key may belong to another instance."""
+        for (repair,) in self._database.execute(_OUTDATED, (count_rebuilds(self._database),)).fetchall():
+            self.stop(repair)
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = ? WHERE state = 'sent' AND repair = ?",
+                ("The view was rebuilt, so the outcome is not known.", repair),
+            )
+
+    def _read_actions(self, repairs: set[int]) -> dict[int, AnyAction]:
+        """A repair whose action cannot be read fails, so that the view and the other repairs go on."""
+        actions: dict[int, AnyAction] = {}
+        for repair in repairs:
+            (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
+            try:
+                actions[repair] = msgspec.json.decode(content, type=AnyAction)
+            except (msgspec.MsgspecError, UnicodeError):
+                self._database.execute(
+                    "UPDATE repair_items SET state = 'failed', message = ? "
+                    "WHERE state IN ('pending', 'sent') AND repair = ?",
+                    ("This release cannot read the repair. Check the instance, and start the repair again.", repair),
+                )
+        return actions
+
+    def _plan(self, action: AnyAction, repair: int, instance: int) -> list[Command]:
+        database = self._database
+        try:
+            found = database.execute("SELECT state FROM instances WHERE key = ?", (instance,)).fetchone()
+            if found != ("active",):
+                raise NothingToDo("It has ended." if found else "The view has no such instance.")
+            commands = action.plan(database, instance)
+        except NothingToDo as reason:
+            self._mark(repair, instance, "skipped", str(reason))
+            return []
+        values = *database.execute(_LAST_KEY, (instance,)).fetchone(), repair, instance
+        database.execute("UPDATE repair_items SET last_key = ? WHERE repair = ? AND instance = ?", values)
+        self._mark(repair, instance, "sent")
+        return commands
+
+    async def _carry_out(self, repair: int, instance: int, commands: list[Command]) -> None:
+        for command in commands:
+            answer = await self._send(command)
+            if answer.status >= HTTPStatus.BAD_REQUEST:
+                detail = msgspec.json.decode(answer.body)["detail"]
+                is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
+                return
+        if commands:
+            self._mark(repair, instance, "sent")
+
+    def _check(self, action: AnyAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
+        age = self._follower.as_of - sent_at
+        # Far below zero, the clock has moved backwards.
+        if -MINUTE < age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
+            return
+        try:
+            problem = action.find_problem(self._database, instance, last_key)
+        except RepairFailed as failure:
+            self._mark(repair, instance, "failed", str(failure))
+            return
+        if not problem:
+            self._mark(repair, instance, "succeeded")
+        elif abs(age) > _PATIENCE_MS:
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
+                "WHERE repair = ? AND instance = ?",
+                (problem, repair, instance),
+            )
+
+    def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
+        query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"
+        self._database.execute(query, (state, message, self._follower.progress.now, repair, instance))

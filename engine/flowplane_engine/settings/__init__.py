@@ -1,0 +1,1 @@
+"""Stores what users have set up, such as webhooks. Unlike the projection, the log cannot rebuild it."""

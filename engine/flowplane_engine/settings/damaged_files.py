@@ -1,0 +1,92 @@
+"""Sets damaged files aside, and reports them. The new name has the time, so the report outlasts a restart."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import time
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.contract.protocol import FOLDER, MODELS_FOLDER
+from flowplane_engine.stalls.stall import Reason, Stall
+from flowplane_engine.support.files import rename_durably
+from flowplane_engine.support.times import DAY
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+# Tenants cannot delete the file, so its stall has to end by itself.
+_REPORTED_MS: Final = 7 * DAY
+_NAME: Final = re.compile(r"(.+\.json|view|events)\.damaged-([0-9]{1,14})")
+_SETTINGS_LOST: Final = (
+    "The settings in it are not in use.",
+    "Create them again, or ask an operator to repair the file and put it back.",
+)
+_EFFECTS: Final = {
+    FOLDER: (
+        "The view has read the log again, so it lacks older history, and earlier alerts and repairs.",
+        "Start unfinished repairs again, and ask an operator to check the disk. Running instances are not affected.",
+    ),
+    "events": (
+        "Earlier outside events and the monitors' cases are missing, and each Kafka source has begun at its start.",
+        "Send the events again if you need them, and ask an operator to check the disk.",
+    ),
+}
+
+
+def set_aside(path: Path) -> Path:
+    """Rename a damaged file or its folder, so that a new one can begin. Return the new name. Raises `OSError`."""
+    damaged = path.with_name(f"{path.name}.damaged-{_read_clock()}")
+    rename_durably(path, damaged)
+    return damaged
+
+
+def set_view_aside(data: Path) -> Path:
+    """Set the view's folder aside. It may be large, so it replaces an earlier one."""
+    for earlier in data.glob(f"{FOLDER}.damaged-*"):
+        shutil.rmtree(earlier, ignore_errors=True)
+    return set_aside(data / FOLDER)
+
+
+def release_damaged_view(data: Path, *, needs_room: bool) -> None:
+    """Delete a damaged view once it is no longer reported. If the disk runs short before, only its name stays."""
+    for folder in data.glob(f"{FOLDER}.damaged-*"):
+        if not (found := _NAME.fullmatch(folder.name)):
+            continue
+        if not _is_recent(found):
+            shutil.rmtree(folder, ignore_errors=True)
+        elif needs_room:
+            for file in folder.glob("view.db*"):
+                file.unlink()
+
+
+def was_set_aside(path: Path) -> bool:
+    """Return whether a damaged file of this name is still reported."""
+    return any(found[1] == path.name for found in _list_recent(path.parent))
+
+
+def find_damaged_files(data: Path) -> list[Stall]:
+    """Return a stall for each file that was set aside lately."""
+    stalls = {}
+    for folder in ("", f"{MODELS_FOLDER}/"):
+        for found in _list_recent(data / folder):
+            name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
+            summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"
+            explanation = f"It was set aside as {folder}{found[0]} in node 0's data folder. {effect}"
+            stalls[name] = Stall(
+                Reason.UNREADABLE_DATA, summary, explanation, advice, 0, int(found[2]), name, variant=found[2]
+            )
+    return list(stalls.values())
+
+
+def _list_recent(folder: Path) -> list[re.Match[str]]:
+    names = (_NAME.fullmatch(path.name) for path in sorted(folder.glob("*.damaged-*")))
+    return [found for found in names if found and _is_recent(found)]
+
+
+def _is_recent(name: re.Match[str]) -> bool:
+    return _read_clock() - int(name[2]) < _REPORTED_MS
+
+
+def _read_clock() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,51 @@
+"""A source: which topics it reads, and what becomes of their records."""
+
+from __future__ import annotations
+
+import secrets
+from typing import Annotated, Final, Literal
+
+import msgspec
+
+from flowplane_engine.connectors.kafka.settings import KafkaSettings
+from flowplane_engine.events.keys import clean_path
+
+_Text = Annotated[str, msgspec.Meta(max_length=256)]
+_WEEK_SECONDS: Final = 7 * 24 * 3600
+
+
+class MessageRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """How a record becomes a message.
+
+    Attributes:
+        name: empty for the event's type.
+        correlation_key: "subject", "key" for the record's, a path such as "data.order.id", or empty for none.
+    """
+
+    name: _Text = ""
+    correlation_key: _Text = ""
+    time_to_live_seconds: Annotated[int, msgspec.Meta(ge=1, le=_WEEK_SECONDS)] = 600
+
+    def clean(self) -> MessageRule:
+        """Return the rule without what people add in typing. Raises `ValueError`."""
+        key = self.correlation_key.strip()
+        if key.lower() in ("", "subject", "key"):
+            key = key.lower()
+        elif not (key := clean_path(key)).startswith(("data.", "data[")):
+            raise ValueError("The correlation key must be subject, key, or a path in the data such as data.order.id.")
+        return msgspec.structs.replace(self, name=self.name.strip(), correlation_key=key)
+
+
+class Source(msgspec.Struct, frozen=True, kw_only=True):
+    """With a `message` it publishes messages, and otherwise it stores events."""
+
+    id: str = msgspec.field(default_factory=lambda: f"so_{secrets.token_hex(8)}")
+    kafka: KafkaSettings
+    topics: tuple[str, ...]
+    start: Literal["earliest", "latest"]
+    message: MessageRule | None
+    created_at: int
+
+    def repeats(self, other: Source) -> bool:
+        """Return whether the other one does the same with the same topics."""
+        return (self.kafka, {*self.topics}, self.message) == (other.kafka, {*other.topics}, other.message)

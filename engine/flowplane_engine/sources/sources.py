@@ -1,0 +1,91 @@
+"""The cluster's sources. Kafka's client is loaded when there is one."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.contract.protocol import SOURCES_FILE
+from flowplane_engine.events.file import LaterFormat
+from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.sources.source import Source
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.contract.protocol import Answer, Command, ViewSettings
+    from flowplane_engine.events.store import EventStore
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.sources.reader import Reader
+    from flowplane_engine.stalls.stall import Stall
+
+MAX_SOURCES: Final = 10
+
+
+class Surroundings(NamedTuple):
+    """The parts of the view that a source needs."""
+
+    events: EventStore
+    follower: Follower
+    settings: ViewSettings
+    send_command: Callable[[Command], Awaitable[Answer]]
+
+
+class Sources:
+    """Keeps a reader running for each source.
+
+    Attributes:
+        readers: by the ids of their sources.
+    """
+
+    def __init__(self, view: Surroundings) -> None:
+        self.readers: dict[str, Reader] = {}
+        self._view = view
+        self.file = EntryFile(Path(view.settings.data) / SOURCES_FILE, Source)
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._has_changed = asyncio.Event()
+        # After a downgrade, the sources rest with the file of their offsets.
+        with suppress(LaterFormat):
+            self.readers = {source.id: self._open(source) for source in self.file.entries}
+
+    def add(self, source: Source) -> Reader:
+        """Store a source, which begins to read. Raises `OSError` and `LaterFormat`."""
+        reader = self._open(source)
+        self.file.write([*(it.source for it in self.readers.values()), source])
+        self.readers[source.id] = reader
+        self._has_changed.set()
+        return reader
+
+    def delete(self, source_id: str) -> None:
+        """Delete a source with its offsets. Its events stay. Raises `OSError`."""
+        self.file.write([it.source for it in self.readers.values() if it.source.id != source_id])
+        if task := self._tasks.pop(source_id, None):
+            task.cancel()
+        self.readers.pop(source_id).position.delete()
+
+    def find_lags(self) -> list[Stall]:
+        """Return the stalls of the sources that lag, lose records or skip them."""
+        return [stall for reader in self.readers.values() for stall in reader.find_stalls()]
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        try:
+            while True:
+                for source_id in self.readers.keys() - self._tasks.keys():
+                    self._tasks[source_id] = task = asyncio.create_task(self.readers[source_id].run())
+                    task.add_done_callback(lambda _: self._has_changed.set())
+                await self._has_changed.wait()
+                self._has_changed.clear()
+                for task in self._tasks.values():
+                    if task.done():
+                        task.result()
+        finally:
+            for task in self._tasks.values():
+                task.cancel()
+
+    def _open(self, source: Source) -> Reader:
+        from flowplane_engine.sources.kinds import EventReader, MessageReader  # noqa: PLC0415
+
+        return MessageReader(source, self._view) if source.message else EventReader(source, self._view)

@@ -1,0 +1,82 @@
+"""A cluster's shape and a node's place in it. Both are fixed when the node's data is created."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.formats import LATEST_FORMAT
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import write_durably
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+LAYOUT_FILE: Final = "layout.json"
+# The highest data format that this release reads. docs/engine.md lists them.
+FORMAT: Final = LATEST_FORMAT
+# The node that runs the cluster's view. It is never removed.
+VIEW_NODE: Final = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Layout:
+    """How many partitions there are, how many log servers have a replica of each, and which node this is."""
+
+    partitions: int = 1
+    replicas: int = 1
+    node_id: int = 0
+
+    @property
+    def partition_ids(self) -> range:
+        """The partitions' numbers, from 1."""
+        return range(1, self.partitions + 1)
+
+    @property
+    def is_cluster(self) -> bool:
+        """Whether there are other nodes."""
+        return self.replicas > 1
+
+    @property
+    def has_log_server(self) -> bool:
+        """Whether this node runs a log server. The first nodes do, so that the log servers never change."""
+        return self.node_id < self.replicas
+
+    @property
+    def majority(self) -> int:
+        """How many log servers make a majority."""
+        return self.replicas // 2 + 1
+
+    @property
+    def format(self) -> int:
+        """The lowest data format that can hold this layout, so that earlier releases can take over where possible."""
+        return 1 if self == Layout() else 2
+
+    @classmethod
+    def read(cls, folder: Path) -> Layout:
+        """Return the layout of the data in a folder. Format 1 has no file for it.
+
+        Raises:
+            CannotRun: the file is damaged.
+        """
+        try:
+            return cls(**json.loads((folder / LAYOUT_FILE).read_bytes()))
+        except FileNotFoundError:
+            return cls()
+        except (ValueError, TypeError):
+            message = f"{folder / LAYOUT_FILE} is damaged. Recreate it with this node's values: {cls().to_json()}."
+            raise CannotRun(Problem.DATA_DAMAGED, message) from None
+
+    def write(self, folder: Path) -> None:
+        """Store the layout with new data."""
+        if self.format > 1:
+            write_durably(folder / LAYOUT_FILE, self.to_json().encode())
+
+    def to_json(self) -> str:
+        """Return the content of the layout's file."""
+        return json.dumps(asdict(self))
+
+    def __str__(self) -> str:
+        node = f"node {self.node_id} of a cluster with {self.replicas} log servers"
+        return f"{node if self.is_cluster else 'a single node'}, with --partitions {self.partitions}"

@@ -1,0 +1,81 @@
+"""Rebuilds the engine's state from a snapshot and the records that follow it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.state import State
+from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.storage.layout import FORMAT
+from flowplane_engine.storage.records import RecordReader, UnknownRecord
+from flowplane_engine.support.redaction import describe_failure
+
+if TYPE_CHECKING:
+    from flowplane_engine.log.stream import Log
+    from flowplane_engine.storage.records import StoredBatch
+    from flowplane_engine.storage.snapshots import Snapshot
+
+
+class RecordNotApplied(LogDamaged):
+    """A record is intact, but its events do not fit the state. Some of them may have been applied."""
+
+
+class Replay:
+    """One pass over a log.
+
+    Attributes:
+        position: the last record that was read, or the snapshot's.
+        read_bytes: the size of the records that were read.
+    """
+
+    def __init__(self, snapshot: Snapshot | None, partition: int = 1, partitions: int = 1) -> None:
+        """Start with a snapshot, or with a partition's empty state."""
+        self.engine = Engine(State(partition, partitions)) if snapshot is None else Engine.restore(snapshot.state)
+        self.position = 0 if snapshot is None else snapshot.position
+        self.read_bytes = 0
+        self._reader = RecordReader()
+
+    @property
+    def is_between_batches(self) -> bool:
+        """Whether the state covers every record so far. Only then can a snapshot have this position."""
+        return not self._reader.has_parts
+
+    def skip_to(self, position: int) -> None:
+        """Continue after records that the engine has written itself."""
+        self.position, self._reader = position, RecordReader()
+
+    async def read(self, log: Log) -> None:
+        """Apply all further records of an open log.
+
+        Raises:
+            LogDamaged: a record is missing. The records before it are applied.
+            RecordNotApplied, UnknownRecord, LogUnavailable: the engine must not be used.
+        """
+        if not log.first_position - 1 <= self.position <= log.last_position:
+            raise LogDamaged(
+                f"the log holds records {log.first_position} to {log.last_position}, "
+                f"and the snapshots that can be read end at {self.position}"
+            )
+        async for record in log.read(self.position, log.last_position):
+            self.apply(record)
+
+    def apply(self, record: bytes) -> None:
+        """Apply the next record. Raises as `read`."""
+        self.position += 1
+        self.read_bytes += len(record)
+        if (batch := self._reader.read(record)) is not None:
+            self.apply_batch(batch)
+
+    def apply_batch(self, batch: StoredBatch) -> None:
+        """Apply the batch that ends at `position`. Raises `RecordNotApplied` or `UnknownRecord`."""
+        try:
+            self.engine.apply_all(batch.events)
+        except MemoryError:
+            raise
+        except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
+            raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
+        if self.engine.state.format > FORMAT:
+            # A node that was down during an upgrade might know all events so far, and still misread a model.
+            raise UnknownRecord(f"record {self.position} has the data format {self.engine.state.format}")
+        self.engine.state.now = batch.time

@@ -1,0 +1,99 @@
+"""`--salvage`: makes a damaged log usable again, keeping everything before the damage.
+
+A node never does this automatically. The records after the damage were acknowledged, so only an operator may discard
+them.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.log.frames import find_records
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.log.server import PrivateLogServer
+from flowplane_engine.log.stream import stream_name
+from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.new_log import SavedState, create_logs
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.storage.replay import RecordNotApplied, Replay
+from flowplane_engine.storage.versions import DataVersions
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import rename_durably
+
+if TYPE_CHECKING:
+    from flowplane_engine.storage.folder import DataFolder
+
+MAX_KEYS_PER_RECORD: Final = 2**20
+# After a power failure more records may be lost than the folder knows of.
+UNKNOWN_RECORDS: Final = 4096
+
+
+async def salvage(folder: DataFolder) -> str:
+    """Save the readable state as a snapshot, start a new log after it, and return a report. Safe to repeat.
+
+    Raises:
+        CannotRun: it could not be done. The damaged files are still there.
+    """
+    try:
+        # The node could not use files that another user creates, root included.
+        if (folder.path / "format").stat().st_uid != os.geteuid():
+            raise CannotRun(Problem.FOLDER_NOT_WRITABLE, f"Run this as the user who owns {folder.path}.")
+        folder.lock()
+        DataVersions(folder.path).recover()
+        folder.layout = Layout.read(folder.path)
+        if folder.layout.is_cluster:
+            message = "--salvage is for a single node. A node of a cluster copies its data from the others."
+            raise CannotRun(Problem.INVALID_SETTING, message)
+        folder.open()
+        return await _salvage(folder)
+    except (RecordNotApplied, UnknownRecord, LogUnavailable, OSError) as error:
+        raise CannotRun(Problem.DATA_DAMAGED, f"The data in {folder.path} cannot be salvaged: {error}.") from error
+
+
+def count_lost_keys(lost_records: int) -> int:
+    """Return how many keys clients may hold from lost records. A worker must not complete another job by one."""
+    return (lost_records + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
+
+
+async def _salvage(folder: DataFolder) -> str:
+    snapshots = {partition: folder.snapshots_of(partition) for partition in folder.layout.partition_ids}
+    replays = {partition: Replay(it.load_newest(), partition, len(snapshots)) for partition, it in snapshots.items()}
+    if await _is_intact(folder, replays):
+        return "The data is not damaged. Nothing was changed."
+    states, salvaged, known = {}, 0, 0
+    for partition, replay in replays.items():
+        records = find_records(folder.log, stream_name(partition))
+        while replay.position + 1 in records:
+            replay.apply(records[replay.position + 1])
+        last_position = max(folder.last_positions[partition], replay.position, *records)
+        replay.engine.state.last_key += count_lost_keys(last_position - replay.position)
+        state = states[partition] = SavedState(last_position + 1, replay.engine)
+        snapshots[partition].set_damaged_aside()
+        snapshots[partition].save(state.position, state.engine.list_tables)
+        salvaged, known = salvaged + replay.position, known + last_position
+    kept = folder.path / f"log.damaged-{time.time_ns()}"
+    rename_durably(folder.log, kept)
+    await create_logs(folder, states)
+    return (
+        f"{salvaged} of {known} known records were salvaged, {known - salvaged} lost. The node can start again. "
+        f"The damaged log is kept in {kept}."
+    )
+
+
+async def _is_intact(folder: DataFolder, replays: dict[int, Replay]) -> bool:
+    """Return whether a node could read all logs, without changing their files."""
+    logs = PrivateLogs(PrivateLogServer(folder.log), folder.last_positions)
+    try:
+        await logs.open()
+        for partition, replay in replays.items():
+            await replay.read(logs.logs[partition])
+    except RecordNotApplied:
+        raise
+    except LogDamaged:
+        return False
+    finally:
+        await logs.close()
+    return True

@@ -1,0 +1,103 @@
+"""Requests in both directions over one socket, between a node and its view."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import struct
+from contextlib import suppress
+from itertools import count
+from typing import TYPE_CHECKING, Final, Self
+
+from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.tasks import BackgroundTasks
+
+if TYPE_CHECKING:
+    import socket
+    from collections.abc import Awaitable, Callable
+
+logger = logging.getLogger(__name__)
+
+# Whether it is a reply, the request's number, and the content's length.
+_HEADER: Final = struct.Struct("<?QI")
+
+
+class ChannelClosed(Exception):
+    """The other process has gone. The outcome of a request is not known."""
+
+
+class Channel:
+    """One end of the socket.
+
+    Attributes:
+        receiving: ends when the other end is closed.
+        failure: what `reply` has raised. It closes the channel.
+    """
+
+    def __init__(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, reply: Callable[[bytes], Awaitable[bytes]]
+    ) -> None:
+        self._reader = reader
+        self._writer = writer
+        self._reply = reply
+        self._numbers = count(1)
+        self._waiting: dict[int, asyncio.Future[bytes]] = {}
+        self._replying = BackgroundTasks()
+        self.failure: Exception | None = None
+        self.receiving = asyncio.create_task(self._receive())
+
+    @classmethod
+    async def open(cls, connection: socket.socket, reply: Callable[[bytes], Awaitable[bytes]]) -> Self:
+        """Use a connected socket, and answer the other end's requests with `reply`."""
+        return cls(*await asyncio.open_unix_connection(sock=connection), reply)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.receiving.cancel()
+
+    @property
+    def unsent_bytes(self) -> int:
+        """What the other end has not taken yet."""
+        return 0 if self._writer.is_closing() else self._writer.transport.get_write_buffer_size()
+
+    async def ask(self, content: bytes) -> bytes:
+        """Return the other end's reply. Raises `ChannelClosed`."""
+        if self.receiving.done():
+            raise ChannelClosed
+        number = next(self._numbers)
+        self._waiting[number] = asyncio.get_running_loop().create_future()
+        try:
+            self._send(number, content, is_reply=False)
+            return await self._waiting[number]
+        finally:
+            del self._waiting[number]
+
+    def _send(self, number: int, content: bytes, *, is_reply: bool) -> None:
+        if not self._writer.is_closing():
+            self._writer.writelines((_HEADER.pack(is_reply, number, len(content)), content))
+
+    async def _receive(self) -> None:
+        try:
+            with suppress(OSError, asyncio.IncompleteReadError):
+                while True:
+                    is_reply, number, length = _HEADER.unpack(await self._reader.readexactly(_HEADER.size))
+                    content = await self._reader.readexactly(length)
+                    if not is_reply:
+                        self._replying.start(self._answer(number, content))
+                    elif (future := self._waiting.get(number)) is not None and not future.done():
+                        future.set_result(content)
+        finally:
+            self._writer.transport.abort()
+            for future in self._waiting.values():
+                if not future.done():
+                    future.set_exception(ChannelClosed())
+
+    async def _answer(self, number: int, content: bytes) -> None:
+        try:
+            self._send(number, await self._reply(content), is_reply=True)
+        except Exception as error:  # noqa: BLE001 - its message may hold workflow data
+            logger.error("view_request_failed reason=%s", describe_failure(error))
+            self.failure = error
+            self.receiving.cancel()

@@ -1,1 +1,0 @@
-"""The requests below /view/v1. docs/view-api.md describes them."""

@@ -1,0 +1,71 @@
+"""The parts of the view, connected with each other."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from flowplane_engine.alerts.alerts import Alerts
+from flowplane_engine.events.commits import GroupCommits
+from flowplane_engine.events.store import EventStore
+from flowplane_engine.exports.exports import Exports
+from flowplane_engine.monitors.comparison.comparisons import Comparisons
+from flowplane_engine.monitors.monitors import Monitors
+from flowplane_engine.projection.follower import Follower
+from flowplane_engine.repairs.previews import Previews
+from flowplane_engine.repairs.runner import RepairRunner
+from flowplane_engine.settings.damaged_files import find_damaged_files
+from flowplane_engine.sources.sources import Sources, Surroundings
+from flowplane_engine.stalls.finder import StallFinder
+from flowplane_engine.stalls.holds import Holds
+from flowplane_engine.stalls.own_lag import find_own_lag
+from flowplane_engine.stalls.shortages import Shortages
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.contract.protocol import Answer, Command, Progress, ViewSettings
+    from flowplane_engine.stalls.stall import Stall
+
+
+class View:
+    """All parts share one connection to the file."""
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        progress: Progress,
+        settings: ViewSettings,
+        send_command: Callable[[Command], Awaitable[Answer]],
+    ) -> None:
+        """`send_command` runs the commands of repairs and sources."""
+        self.database = database
+        self.settings = settings
+        self.follower = Follower(database, progress)
+        self.events = EventStore(self.follower, settings)
+        self.event_commits = GroupCommits(self.events)
+        holds, self._shortages = Holds(database), Shortages()
+        self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
+        self.previews = Previews()
+        self.repairs = RepairRunner(database, self.follower, send_command)
+        self.exports = Exports(database, self.follower, settings)
+        self.sources = Sources(Surroundings(self.events, self.follower, settings, send_command))
+        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
+        self.comparisons = Comparisons(settings)
+        self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
+
+    def find_stalls(self, now: int | None) -> list[Stall]:
+        """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
+        in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
+        lags = [*self.exports.find_lags(), *self.sources.find_lags()]
+        of_nodes = [*self._shortages.find(self.follower.progress), *find_own_lag(self.follower)]
+        return [*of_nodes, *in_workflows, *lags, *self._find_unreadable_data()]
+
+    def _find_unreadable_data(self) -> list[Stall]:
+        files = self.alerts.file, self.sources.file, self.monitors.file
+        return [
+            *find_damaged_files(Path(self.settings.data)),
+            *(stall for part in (*files, self.events, self.comparisons) for stall in part.find_stalls()),
+            *(stall for file in self.exports.files.values() for stall in file.find_stalls()),
+        ]

@@ -1,0 +1,143 @@
+"""Finds a question's route, checks its scopes, limits its time, and says how old the answer is."""
+
+from __future__ import annotations
+
+import logging
+import sqlite3
+import time
+from contextlib import contextmanager
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+from urllib.parse import parse_qs, unquote
+
+import msgspec
+
+from flowplane_engine.alerts import routes as alerts
+from flowplane_engine.contract.protocol import EVENTS_ROUTE, Answer
+from flowplane_engine.events import routes as events
+from flowplane_engine.events.file import LaterFormat
+from flowplane_engine.exports import routes as exports
+from flowplane_engine.monitors import case_routes as cases
+from flowplane_engine.monitors import routes as monitors
+from flowplane_engine.monitors.comparison import routes as comparison
+from flowplane_engine.projection.database import is_damage
+from flowplane_engine.queries import instance, instances, overview, processes, waits
+from flowplane_engine.queries.diagram import routes as diagram
+from flowplane_engine.queries.request import Refused, Scope, ViewRequest, not_found
+from flowplane_engine.repairs import routes as repairs
+from flowplane_engine.sources import routes as sources
+from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.times import to_datetime
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.contract.protocol import Question
+    from flowplane_engine.queries.request import Json, Routes
+    from flowplane_engine.view.app import View
+
+logger = logging.getLogger(__name__)
+
+ROUTES: Final[Routes] = {
+    **overview.ROUTES,
+    **processes.ROUTES,
+    **diagram.ROUTES,
+    **instances.ROUTES,
+    **instance.ROUTES,
+    **waits.ROUTES,
+    **events.ROUTES,
+    **repairs.ROUTES,
+    **alerts.ROUTES,
+    **exports.ROUTES,
+    **monitors.ROUTES,
+    **cases.ROUTES,
+    **comparison.ROUTES,
+    **sources.ROUTES,
+}
+# The view reads no log and answers nobody else meanwhile.
+_MAX_SECONDS: Final = 3.0
+_STEPS_BETWEEN_CHECKS: Final = 100_000
+# Nodes pass an answer on in one message.
+_MAX_BYTES: Final = 6 * 1024 * 1024
+
+
+def answer(view: View, question: Question) -> Answer:
+    """Answer a client."""
+    try:
+        route, name = _find_route(question.method, question.target.partition("?")[0])
+        request = _admit(view, question, name)
+        with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
+            result = ROUTES[route](request)
+        return _describe_result(view, result)
+    except Exception as error:  # noqa: BLE001 - the client always gets an answer
+        return _describe_error(error)
+
+
+async def answer_events(view: View, question: Question) -> Answer:
+    """Answer a client that brings events, when they are on the disk."""
+    try:
+        return _describe_result(view, await events.receive(_admit(view, question, ""), question))
+    except Exception as error:  # noqa: BLE001 - the client always gets an answer
+        return _describe_error(error)
+
+
+def _admit(view: View, question: Question, name: str) -> ViewRequest:
+    now = view.follower.as_of or view.follower.progress.now
+    parameters = parse_qs(question.target.partition("?")[2], keep_blank_values=True)
+    request = ViewRequest(name, parameters, question.body, question.scopes, view, now)
+    request.require(Scope.READ if question.method == "GET" else Scope.WRITE)
+    return request
+
+
+def _describe_result(view: View, result: Json) -> Answer:
+    follower = view.follower
+    result["view"] = {
+        "state": follower.state,
+        "as_of": to_datetime(follower.as_of) if follower.as_of else None,
+        "age_ms": max(follower.progress.now - follower.as_of, 0) if follower.as_of else None,
+    }
+    if len(body := msgspec.json.encode(result)) > _MAX_BYTES:
+        raise Refused("The answer would be too large. Ask for fewer items with limit.")
+    return Answer(HTTPStatus.OK, body)
+
+
+def _describe_error(error: Exception) -> Answer:
+    if is_damage(error):
+        raise error
+    if isinstance(error, Refused):
+        return Answer(error.status, detail=str(error), title=error.title)
+    if isinstance(error, LaterFormat):
+        detail = "A later release has written this cluster's events. They are kept. Upgrade the cluster to use them."
+        return Answer(HTTPStatus.CONFLICT, detail=detail, title="INVALID_STATE")
+    logger.error("view_question_failed reason=%s", describe_failure(error))
+    detail = "The view has failed unexpectedly. The engine is not affected."
+    return Answer(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
+
+
+def _find_route(method: str, path: str) -> tuple[str, str]:
+    first, *rest = path.strip("/").split("/")
+    pattern = "/".join([first, *(["{}", *rest[1:]] if rest else [])])
+    if f"{method} {pattern}" in ROUTES:
+        return f"{method} {pattern}", unquote(rest[0]) if rest else ""
+    if allowed := [route.split()[0] for route in (*ROUTES, EVENTS_ROUTE) if route.split()[1] == pattern]:
+        raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED")
+    names = sorted({route.split()[1].split("/")[0] for route in ROUTES})
+    raise not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
+
+
+@contextmanager
+def _limiting_time(*databases: sqlite3.Connection) -> Iterator[None]:
+    # Its own CPU time, so that a busy machine makes an answer slow, but not impossible.
+    deadline = time.process_time() + _MAX_SECONDS
+    for database in databases:
+        database.set_progress_handler(lambda: time.process_time() > deadline, _STEPS_BETWEEN_CHECKS)
+    try:
+        yield
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode != sqlite3.SQLITE_INTERRUPT:
+            raise
+        detail = f"The search takes more than {_MAX_SECONDS:.0f} s. Narrow it down, such as by process, state or time."
+        raise Refused(detail, HTTPStatus.UNPROCESSABLE_ENTITY, "TOO_BROAD") from None
+    finally:
+        for database in databases:
+            database.set_progress_handler(None, 0)

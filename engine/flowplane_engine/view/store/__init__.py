@@ -1,1 +1,0 @@
-"""Writes the view's file: its tables, the events of the log, and what is deleted again."""
