@@ -9,15 +9,18 @@ import msgspec
 
 from flowplane_engine.alerts.deliveries import TEST
 from flowplane_engine.alerts.webhooks import LATER_REASONS, MAX_WEBHOOKS, Webhook
+from flowplane_engine.contract.requests import Input, Refused
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.projection.database import transaction
-from flowplane_engine.queries.request import Input, Refused, not_found, writing
-from flowplane_engine.queries.rows import Listing, Page, read_rows
+from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.queries.listing import Listing, Page
+from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.stalls.stall import Reason
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _DELIVERY: Final = """
 SELECT id, webhook AS webhook_id, message_id, type, alert AS alert_id, state, created_at, attempts, attempted_at,

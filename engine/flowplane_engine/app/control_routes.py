@@ -21,6 +21,7 @@ from flowplane_engine.rpc.http import HttpError, HttpResponse
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.node.node import Node
     from flowplane_engine.rpc.http import HttpHead, Responder
@@ -50,8 +51,9 @@ class _Deletion(_Removal, kw_only=True):
 class ControlRoutes:
     """Limits, pauses, and the removal of what fills a cluster."""
 
-    def __init__(self, node: Node, handlers: Handlers) -> None:
+    def __init__(self, node: Node, resources: ResourceMeter, handlers: Handlers) -> None:
         self._node = node
+        self._resources = resources
         self._handlers = handlers
         self._routes: dict[str, dict[str, Callable[[Request], Awaitable[Json]]]] = {
             "limits": {"GET": self._get_limits, "PATCH": self._set_limits},
@@ -81,7 +83,7 @@ class ControlRoutes:
             except Exception as error:  # noqa: BLE001 - the client always gets a response
                 return describe_error(error, found.re.pattern).describe(head.target)
             if method != "GET":
-                self._node.resources.forget()
+                self._resources.forget()
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
         return respond
@@ -90,7 +92,7 @@ class ControlRoutes:
         request.read_query(Input)
         if not self._node.is_ready:
             raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-        controls, resources = self._node.replicas[FIRST_PARTITION].state.controls, self._node.resources
+        controls, resources = self._node.replicas[FIRST_PARTITION].state.controls, self._resources
         limits = self._describe_limits(msgspec.structs.asdict(controls))
         return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
 

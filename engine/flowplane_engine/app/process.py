@@ -8,6 +8,7 @@ import signal
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.app.control_routes import ControlRoutes
+from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.status import NodeStatus
 from flowplane_engine.app.view_host import ViewHost
 from flowplane_engine.app.view_routes import ViewRoutes
@@ -51,14 +52,15 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     archiver = Archiver(node, writer, settings.archive_interval_seconds)
     verifier, handlers = _make_verifier(settings), node_handlers(node)
     authorize = verifier.authorize if verifier else None
-    view = ViewHost(node, settings, versions.current, RestService(handlers, node).route)
+    resources = ResourceMeter(node, folder.path)
+    view = ViewHost(node, resources, settings, versions.current, RestService(handlers, node).route)
     handlers = view.sightings.watch(handlers) if settings.has_view else handlers
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)
     http = ViewRoutes(
         view,
-        ControlRoutes(node, handlers),
+        ControlRoutes(node, resources, handlers),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,

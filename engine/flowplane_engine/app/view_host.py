@@ -30,6 +30,7 @@ from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
+    from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.rpc.http import HttpService
@@ -61,10 +62,13 @@ _NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 class ViewHost:
     """The view as this node sees it: its own child, or that of another node."""
 
-    def __init__(self, node: Node, settings: Settings, origin: Origin, commands: HttpService) -> None:
+    def __init__(
+        self, node: Node, resources: ResourceMeter, settings: Settings, origin: Origin, commands: HttpService
+    ) -> None:
         """`commands` runs the repairs that the view asks for."""
         self.sightings = WorkerSightings()
         self._node = node
+        self._resources = resources
         self._settings = settings
         self._origin = origin
         self._commands = commands
@@ -179,8 +183,8 @@ class ViewHost:
         }
         is_current = node.is_ready and not node.problem
         progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, node.capacity.disk.spare_bytes)
-        progress.shortages, states = node.resources.list_shortages(), node.list_states()
-        progress.use = node.resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
+        progress.shortages, states = self._resources.list_shortages(), node.list_states()
+        progress.use = self._resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
         progress.paused = states[0].controls.paused
         progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
         return progress

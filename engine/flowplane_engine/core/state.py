@@ -6,40 +6,30 @@ for is attached to it: jobs, timers, subscriptions, incidents. The other tables 
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
-from flowplane_engine.core.documents import NO_VARIABLES, OpenDocuments
-from flowplane_engine.core.due_times import DueTimes
+from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.instances import (
     ELEMENT_BYTES,
-    ConditionSubscription,
     ElementInstance,
-    Incident,
-    Job,
     LoopProgress,
-    MessageSubscription,
-    PostponedStep,
-    SignalSubscription,
-    Timer,
-    Wait,
 )
-from flowplane_engine.core.message_buffer import Message, MessageBuffer
+from flowplane_engine.core.message_buffer import Message
+from flowplane_engine.core.open_documents import OpenDocuments
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
-from flowplane_engine.core.requests import Controls
 from flowplane_engine.core.resources import Resources
-from flowplane_engine.core.topics import Subscriptions, discard
+from flowplane_engine.core.topics import Subscriptions
+from flowplane_engine.core.wait_tables import WaitTables, element_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
-    from flowplane_engine.bpmn.graph import Condition, Element, Process
+    from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.requests import Subscribe
 
 HOUR_MS = 3_600_000
@@ -48,24 +38,20 @@ HOURS_KEPT = 10_000
 _EMPTY_ELEMENT_BYTES = ELEMENT_BYTES + len(NO_VARIABLES)
 
 
-class State:
+class State(WaitTables):
     """All tables of one partition."""
 
     def __init__(self, partition: int = 1, partitions: int = 1) -> None:
+        super().__init__(partition << PARTITION_SHIFT)
         self.partition = partition
         self.partitions = partitions
-        self.last_key = partition << PARTITION_SHIFT
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
-        self.controls = Controls()
         self.resources = Resources()
         self.processes: dict[int, Process] = {}
         self.latest: dict[str, Process] = {}
-        self.instances: dict[int, ElementInstance] = {}
-        self.waits: dict[int, Wait] = {}
-        self.messages = MessageBuffer()
         self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
@@ -75,22 +61,11 @@ class State:
         # Instances on other partitions that wait for messages of this one, by name and correlation key.
         self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
 
-        # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
-        self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
-        self.user_tasks: dict[int, Job] = {}
         self.versions: dict[tuple[str, int], Process] = {}
-        self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions()
-        self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
-        # By each scope whose variables they see, so that a write need not search the instances in its scope.
-        self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
         self.locked_keys: dict[tuple[str, str], int] = {}
-        self.due = DueTimes(self.waits, self.messages)
-        # The ids of the paused processes, and the keys of the instance trees that an incident stops.
-        self.paused: frozenset[str] = frozenset()
-        self.stopped: set[int] = set()
         self.appliers = self._find_appliers()
 
     def apply(self, event: e.Event) -> None:
@@ -120,22 +95,7 @@ class State:
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
             e.CompensationStarted: self._start_compensation,
-            e.JobCreated: self._create_job,
-            e.JobActivated: self._activate_job,
-            e.JobReleased: self._release_job,
-            e.JobFailed: self._fail_job,
-            e.JobRetriesUpdated: self._update_retries,
-            e.JobDeadlineUpdated: self._update_deadline,
-            e.JobHeadersChanged: self._change_headers,
-            e.TimerStarted: self._start_timer,
-            e.TimerRepeated: self._repeat_timer,
-            e.MessageSubscribed: self._subscribe_to_message,
-            e.SignalSubscribed: self._subscribe_to_signal,
-            e.ConditionSubscribed: self._subscribe_to_condition,
-            e.ConditionScheduled: self._schedule_condition,
-            e.IncidentRaised: self._raise_incident,
-            e.StepPostponed: self._postpone_step,
-            e.WaitEnded: self._end_wait,
+            **self._find_wait_appliers(),
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
@@ -179,7 +139,7 @@ class State:
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
         for name, index in start_messages.items():
-            self.message_starts.setdefault(name, {})[process.id] = _element_of(definition, index)
+            self.message_starts.setdefault(name, {})[process.id] = element_of(definition, index)
 
     def _start_instance(self, event: e.InstanceStarted) -> None:
         process = self.processes[event.process_key]
@@ -286,142 +246,6 @@ class State:
         if self.paused:
             self._update_holds([instance] if instance.top else instance.walk())
 
-    # What instances wait for ----------------------------------------------------------------------------------------
-
-    def add_wait(self, wait: Wait) -> None:
-        """Attach the newest wait to its owner."""
-        self.last_key = wait.key
-        self.waits[wait.key] = wait
-        wait.owner.waits += (wait,)
-        wait.owner.root.tree_size += wait.size
-        if isinstance(wait, Incident) and wait.stops_tree:
-            self.stopped.add(wait.wait_key)
-            self._update_holds(wait.owner.walk())
-
-    def _end_wait(self, event: e.WaitEnded) -> None:
-        wait = self.waits.pop(event.key)
-        wait.owner.waits = tuple(other for other in wait.owner.waits if other is not wait)
-        self._remove_from_index(wait)
-
-    def _remove_from_index(self, wait: Wait) -> None:
-        wait.owner.root.tree_size -= wait.size
-        match wait:
-            case Job():
-                self._hide_job(wait)
-                self.user_tasks.pop(wait.key, None)
-            case Incident(stops_tree=True):
-                self.stopped.discard(wait.wait_key)
-                self._update_holds(wait.owner.walk())
-            case MessageSubscription():
-                self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)
-            case SignalSubscription():
-                discard(self.signal_subscriptions, wait.name, wait.key)
-            case ConditionSubscription():
-                for scope in documents.scopes_of(wait.owner):
-                    by_condition = self.condition_subscriptions[scope.key]
-                    discard(by_condition, wait.condition, wait.key)
-                    if not by_condition:
-                        del self.condition_subscriptions[scope.key]
-
-    def _create_job(self, event: e.JobCreated) -> None:
-        job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
-        self.add_wait(job)
-        self._offer_job(job)
-        if job.type == NATIVE_USER_TASK_TYPE:
-            self.user_tasks[job.key] = job
-
-    def _activate_job(self, event: e.JobActivated) -> None:
-        job = self._job(event.key)
-        self._hide_job(job)
-        job.is_active = True
-        self.due.schedule(job, event.deadline)
-
-    def _release_job(self, event: e.JobReleased) -> None:
-        job = self._job(event.key)
-        job.is_active, job.is_blocked, job.due = False, False, 0
-        self._offer_job(job)
-
-    def _fail_job(self, event: e.JobFailed) -> None:
-        job = self._job(event.key)
-        self._hide_job(job)
-        job.is_active, job.is_blocked, job.retries = False, event.retries < 1, event.retries
-        self.due.schedule(job, event.retry_at)
-        if not event.retry_at and not job.is_blocked:
-            self._offer_job(job)
-
-    def _update_retries(self, event: e.JobRetriesUpdated) -> None:
-        self._job(event.key).retries = event.retries
-
-    def _update_deadline(self, event: e.JobDeadlineUpdated) -> None:
-        self.due.schedule(self._job(event.key), event.deadline)
-
-    def _change_headers(self, event: e.JobHeadersChanged) -> None:
-        job = self._job(event.key)
-        job.owner.root.tree_size += len(event.headers) - len(job.own_headers)
-        job.own_headers = event.headers
-
-    def _job(self, key: int) -> Job:
-        job = self.waits[key]
-        assert isinstance(job, Job)
-        return job
-
-    def _offer_job(self, job: Job) -> None:
-        if not self.is_held(job.owner):
-            self.ready_jobs.setdefault(job.type, OrderedDict())[job.key] = job
-
-    def _hide_job(self, job: Job) -> None:
-        discard(self.ready_jobs, job.type, job.key)
-
-    def _start_timer(self, event: e.TimerStarted) -> None:
-        owner = self.instances[event.owner_key]
-        timer = Timer(event.key, owner, _element_of(owner, event.element), event.interval, event.repetitions)
-        self.add_wait(timer)
-        self.due.schedule(timer, event.due)
-
-    def _repeat_timer(self, event: e.TimerRepeated) -> None:
-        timer = self.waits[event.key]
-        assert isinstance(timer, Timer)
-        timer.repetitions = event.repetitions
-        self.due.schedule(timer, event.due)
-
-    def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
-        owner = self.instances[event.owner_key]
-        element = _element_of(owner, event.element)
-        subscription = MessageSubscription(event.key, owner, element, event.name, event.correlation_key)
-        self.add_wait(subscription)
-        self.message_subscriptions.add(subscription)
-
-    def _subscribe_to_signal(self, event: e.SignalSubscribed) -> None:
-        owner = self.instances[event.owner_key]
-        subscription = SignalSubscription(event.key, owner, _element_of(owner, event.element), event.name)
-        self.add_wait(subscription)
-        self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
-
-    def _subscribe_to_condition(self, event: e.ConditionSubscribed) -> None:
-        owner = self.instances[event.owner_key]
-        subscription = ConditionSubscription(event.key, owner, _element_of(owner, event.element))
-        self.add_wait(subscription)
-        self._index_condition(subscription)
-
-    def _index_condition(self, wait: ConditionSubscription) -> None:
-        for scope in documents.scopes_of(wait.owner):
-            self.condition_subscriptions.setdefault(scope.key, {}).setdefault(wait.condition, {})[wait.key] = wait
-
-    def _schedule_condition(self, event: e.ConditionScheduled) -> None:
-        self.due.schedule(self.waits[event.key], event.due)
-
-    def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
-        self.last_key = event.key
-
-    def _raise_incident(self, event: e.IncidentRaised) -> None:
-        owner = self.instances[event.owner_key]
-        self.add_wait(Incident(event.key, owner, event.reason, event.message, event.step, event.wait_key))
-
-    def _postpone_step(self, event: e.StepPostponed) -> None:
-        step = PostponedStep(event.key, self.instances[event.owner_key], event.step)
-        self.add_wait(step)
-        self.due.schedule(step, event.due)
-
     # Messages -------------------------------------------------------------------------------------------------------
 
     def _publish_message(self, event: e.MessagePublished) -> None:
@@ -448,56 +272,12 @@ class State:
     def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
         self.remote_subscriptions.remove((event.name, event.correlation_key), event.key)
 
-    # What stands still ------------------------------------------------------------------------------------------------
-
-    def is_held(self, instance: ElementInstance) -> bool:
-        """Return whether an instance's jobs, timers and postponed steps must wait.
-
-        A result or event still moves it to its next wait. Otherwise a later one would overwrite its variables.
-        """
-        root, paused = instance.top or instance, self.paused
-        return root.key in self.stopped or root.element.id in paused or instance.element.process.id in paused
-
-    def _change_controls(self, event: e.ControlsChanged) -> None:
-        ids = self.paused.symmetric_difference(event.controls.paused)
-        self.controls, self.paused = event.controls, frozenset(event.controls.paused)
-        self._update_holds(
-            it for it in self.instances.values() if it.element.process.id in ids or it.root.element.id in ids
-        )
-
-    def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
-        for instance in instances:
-            is_held = self.is_held(instance)
-            for wait in instance.waits:
-                if isinstance(wait, Job) and wait.is_ready:
-                    (self._hide_job if is_held else self._offer_job)(wait)
-                elif not is_held:
-                    self.due.schedule(wait, wait.due)
-
     # Loading ----------------------------------------------------------------------------------------------------------
 
     def restore_indexes(self) -> None:
         """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
-        for wait in self.waits.values():
-            match wait:
-                case Job():
-                    if wait.is_ready:
-                        self._offer_job(wait)
-                    if wait.type == NATIVE_USER_TASK_TYPE:
-                        self.user_tasks[wait.key] = wait
-                case MessageSubscription():
-                    self.message_subscriptions.add(wait)
-                case SignalSubscription():
-                    self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
-                case ConditionSubscription():
-                    self._index_condition(wait)
+        self._index_waits()
         for instance in self.instances.values():
             if instance.correlation_key:
                 self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
         self.due.rebuild()
-
-
-def _element_of(owner: ElementInstance, index: int) -> Element:
-    element = owner.element.process.elements[index]
-    assert element is not None
-    return element

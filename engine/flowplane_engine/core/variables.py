@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from flowplane_engine.core.documents import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, OpenDocuments, join, split
+from flowplane_engine.core.documents import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, join, split
+from flowplane_engine.core.open_documents import OpenDocuments
 from flowplane_engine.feel import decode_json, encode_json
 
 if TYPE_CHECKING:

@@ -11,14 +11,16 @@ from urllib.parse import unquote
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Refused, Scope
 from flowplane_engine.events.cloudevents import InvalidEvent, TooLarge, read_events
-from flowplane_engine.queries.request import Input, Refused, Scope
-from flowplane_engine.queries.rows import MAX_TOTAL, Listing, Page, read_rows
+from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.queries.listing import MAX_TOTAL, Listing, Page
 
 if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import Question
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.events.cloudevents import Event
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 # A page of large events ends early, so that it fits into an answer.
 _MAX_PAGE_BYTES: Final = 2 * 1024 * 1024

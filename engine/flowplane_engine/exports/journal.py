@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import MISSING, dataclass, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeVar
 
 from flowplane_engine.projection.database import count_rebuilds, transaction
 
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.export import Export
 
 _Record = TypeVar("_Record")
 
@@ -33,6 +32,17 @@ CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 
 _HAS_COLUMN: Final = "SELECT 1 FROM pragma_table_info(?) WHERE name = 'rejecting_since'"
 _ADD_COLUMN: Final = "ALTER TABLE {positions} ADD rejecting_since INT"
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
+
+
+class Subscriber(Protocol):
+    """What a journal knows of an export."""
+
+    @property
+    def id(self) -> str: ...
+    @property
+    def since(self) -> int: ...
+    @property
+    def includes_variables(self) -> bool: ...
 
 
 @dataclass(slots=True)
@@ -91,7 +101,7 @@ class Journal(ABC):
         """Whether it follows the tables. A rebuild drops its triggers, until `serve` is called again."""
         return self._build == count_rebuilds(self.database)
 
-    def serve(self, exports: Sequence[Export], *, keeps_others: bool = False) -> None:
+    def serve(self, exports: Sequence[Subscriber], *, keeps_others: bool = False) -> None:
         """Note changes for these exports, if any. `keeps_others` is for the positions of unreadable ones."""
         database, ids = self.database, [export.id for export in exports]
         self._build = count_rebuilds(database)
@@ -137,7 +147,7 @@ class Journal(ABC):
         return int(self.database.execute(query, (export_id,)).fetchone()[0])
 
     @abstractmethod
-    def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
+    def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
         """Return the event and the statements of each trigger."""
 
     def _replace_triggers(self, triggers: list[tuple[str, str]]) -> None:

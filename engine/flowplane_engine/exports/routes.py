@@ -7,14 +7,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Refused, Scope
 from flowplane_engine.exports.kinds import KINDS
-from flowplane_engine.queries.request import Input, Refused, Scope, not_found, writing
+from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.exports.export import Export
     from flowplane_engine.exports.exporter import Exporter
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 
 def _describe(exporter: Exporter) -> Json:

@@ -6,17 +6,20 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Key, Scope
 from flowplane_engine.monitors.graph import read_totals
 from flowplane_engine.monitors.routes import describe_progress, find_tracker
 from flowplane_engine.monitors.tables import STEP_ORDER, split_numbers
-from flowplane_engine.queries.request import Input, Key, Scope, not_found
-from flowplane_engine.queries.rows import Listing, Page, read_rows
+from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.queries.listing import Listing, Page
+from flowplane_engine.queries.request import not_found
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.monitors.names import Names
     from flowplane_engine.monitors.tracker import Tracker
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.queries.request import Routes, ViewRequest
     from flowplane_engine.stalls.stall import Stall
 
 # A page of long variants ends early, so that it fits into an answer.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.queries.rows import read_rows
+from flowplane_engine.projection.rows import read_rows
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors.names import Names

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.protocol import MONITORS_FILE
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.origin import name_own_sources
 from flowplane_engine.monitors.definition import Monitor
+from flowplane_engine.monitors.dependencies import Surroundings
 from flowplane_engine.settings.store import EntryFile
 
 if TYPE_CHECKING:
@@ -27,16 +28,6 @@ if TYPE_CHECKING:
 
 # With `MAX_STALLS` in all, no alert would close.
 _MAX_STALLS: Final = 100
-
-
-class Surroundings(NamedTuple):
-    """What monitors read of the view. `own_source` begins the sources of the events that the cluster exports."""
-
-    database: sqlite3.Connection
-    follower: Follower
-    events: EventStore
-    stalls: StallFinder
-    own_source: str
 
 
 class Monitors:

@@ -7,14 +7,16 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Refused
 from flowplane_engine.monitors.definition import MAX_MONITORS, Definition, Monitor
 from flowplane_engine.monitors.graph import read_graph, read_totals
-from flowplane_engine.queries.request import Input, Refused, not_found, writing
+from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.monitors.tracker import Tracker
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 
 class _Body(Definition, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -12,7 +12,7 @@ from flowplane_engine.monitors.stalls import CaseStalls
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors.definition import Monitor
-    from flowplane_engine.monitors.monitors import Surroundings
+    from flowplane_engine.monitors.dependencies import Surroundings
     from flowplane_engine.stalls.stall import Stall
 
 # Under a steady load something is always pending. This much is read within about a second.

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from flowplane_engine.monitors.definition import Monitor
-    from flowplane_engine.monitors.monitors import Surroundings
+    from flowplane_engine.monitors.dependencies import Surroundings
 
 # What arrives in this time is stored in one transaction.
 _IDLE_SECONDS: Final = 0.25

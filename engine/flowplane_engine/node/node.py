@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
-from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader, Unavailable
@@ -64,7 +63,6 @@ class Node(ABC):
         self.carrier = Carrier(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
-        self.resources = ResourceMeter(self, folder.path)
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None

@@ -5,15 +5,18 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.requests import Input, Scope
 from flowplane_engine.projection.elements import MAX_VALUE_BYTES
+from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instances import INSTANCE
+from flowplane_engine.queries.listing import Listing, Page
 from flowplane_engine.queries.overview import describe_stall
-from flowplane_engine.queries.request import Input, Scope, not_found
-from flowplane_engine.queries.rows import Listing, Page, read_rows
+from flowplane_engine.queries.request import not_found
 from flowplane_engine.queries.tokens import describe_tokens
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _FIRST_ELEMENTS: Final = Page(limit=200)
 _FIRST_VARIABLES: Final = Page(limit=50)

@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 import msgspec
 
-from flowplane_engine.queries.request import Key, Scope
-from flowplane_engine.queries.rows import Listing, Page
+from flowplane_engine.contract.requests import Key, Scope
+from flowplane_engine.queries.listing import Listing, Page
 from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import compile_condition
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 INSTANCE: Final = """
 SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,

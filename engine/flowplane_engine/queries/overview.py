@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.requests import Input
+from flowplane_engine.projection.rows import convert
 from flowplane_engine.queries.processes import list_processes
-from flowplane_engine.queries.request import Input
-from flowplane_engine.queries.rows import convert
 from flowplane_engine.stalls.stall import MIXED
 from flowplane_engine.support.times import MINUTE, to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
     from flowplane_engine.stalls.stall import Stall
 
 _MINUTES: Final = 60

@@ -5,12 +5,14 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.queries.request import Input, Key, not_found
-from flowplane_engine.queries.rows import read_rows
+from flowplane_engine.contract.requests import Input, Key
+from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.queries.request import not_found
 from flowplane_engine.support.times import DAY, HOUR
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _MAX_PROCESSES: Final = 1000
 _MAX_VERSIONS: Final = 200

@@ -8,15 +8,13 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, TypeAlias
 
-from flowplane_engine.contract.requests import Input, Json, Key, Refused, Request, Scope
+from flowplane_engine.contract.requests import Json, Refused, Request
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
     from flowplane_engine.view.app import View
-
-__all__ = ["Input", "Json", "Key", "Refused", "Routes", "Scope", "ViewRequest", "not_found", "writing"]
 
 
 def not_found(detail: str) -> Refused:

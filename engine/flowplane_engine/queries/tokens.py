@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.queries.rows import read_rows
+from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.stalls.holds import is_held
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import ViewRequest
 
 # The innermost open elements, those with an incident first. A scope counts if it has an incident of its own.
 _TOKENS: Final = """

@@ -6,9 +6,9 @@ import json
 import re
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.contract.requests import Refused
 from flowplane_engine.projection.database import INDEXED_VALUE
 from flowplane_engine.queries.conditions import InvalidCondition, VariableCondition, parse_condition
-from flowplane_engine.queries.request import Refused
 
 if TYPE_CHECKING:
     import sqlite3

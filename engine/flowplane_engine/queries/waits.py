@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.contract.requests import Input, Key
 from flowplane_engine.projection.aggregates import PRESENCE_MS
-from flowplane_engine.queries.request import Input, Key
-from flowplane_engine.queries.rows import JOIN_PLACE, PLACE, Listing, Page, convert, read_rows
+from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, convert, read_rows
+from flowplane_engine.queries.listing import Listing, Page
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _MAX_JOB_TYPES: Final = 1000
 _MAX_WORKERS: Final = 20

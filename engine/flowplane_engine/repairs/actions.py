@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import msgspec
 
 from flowplane_engine.contract.protocol import Command
+from flowplane_engine.contract.requests import Key
 from flowplane_engine.projection.elements import store_value
-from flowplane_engine.queries.request import Key
 
 if TYPE_CHECKING:
     import sqlite3

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instances import INSTANCE
-from flowplane_engine.queries.request import Scope
-from flowplane_engine.queries.rows import read_rows
 from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import count_other_types, excludes_any, read_condition, read_values
 from flowplane_engine.stalls.stall import count_of
@@ -14,8 +14,9 @@ from flowplane_engine.stalls.stall import count_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.queries.conditions import VariableCondition
-    from flowplane_engine.queries.request import Json, ViewRequest
+    from flowplane_engine.queries.request import ViewRequest
 
 _SAMPLES: Final = 10
 _TOKENS: Final = 3

@@ -8,15 +8,18 @@ from typing import TYPE_CHECKING, Annotated, Final, Literal
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Key, Refused
 from flowplane_engine.projection.follower import ViewState
+from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instances import InstanceFilter, select_incidents, select_instances
-from flowplane_engine.queries.request import Input, Key, Refused, not_found
-from flowplane_engine.queries.rows import Listing, Page, read_rows
+from flowplane_engine.queries.listing import Listing, Page
+from flowplane_engine.queries.request import not_found
 from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry
 from flowplane_engine.repairs.dry_runs import describe_preview
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 MAX_INSTANCES: Final = 100_000
 _LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before")

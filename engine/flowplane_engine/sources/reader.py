@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from flowplane_engine.connectors.kafka.client import Partition
     from flowplane_engine.connectors.kafka.consumer import Fetched, Record
+    from flowplane_engine.sources.dependencies import Surroundings
     from flowplane_engine.sources.source import Source
-    from flowplane_engine.sources.sources import Surroundings
 
 logger = logging.getLogger(__name__)
 

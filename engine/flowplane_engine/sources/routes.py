@@ -6,13 +6,15 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Literal
 
 from flowplane_engine.connectors.kafka.settings import KafkaSettings, clean_topic
-from flowplane_engine.queries.request import Input, Refused, Scope, not_found, writing
+from flowplane_engine.contract.requests import Input, Refused, Scope
+from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.sources.source import MessageRule, Source
 from flowplane_engine.sources.sources import MAX_SOURCES
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
     from flowplane_engine.sources.reader import Reader
     from flowplane_engine.view.app import View
 

@@ -5,32 +5,19 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.protocol import SOURCES_FILE
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.sources.dependencies import Surroundings
 from flowplane_engine.sources.source import Source
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from flowplane_engine.contract.protocol import Answer, Command, ViewSettings
-    from flowplane_engine.events.store import EventStore
-    from flowplane_engine.projection.follower import Follower
     from flowplane_engine.sources.reader import Reader
     from flowplane_engine.stalls.stall import Stall
 
 MAX_SOURCES: Final = 10
-
-
-class Surroundings(NamedTuple):
-    """The parts of the view that a source needs."""
-
-    events: EventStore
-    follower: Follower
-    settings: ViewSettings
-    send_command: Callable[[Command], Awaitable[Answer]]
 
 
 class Sources:

@@ -15,7 +15,8 @@ from flowplane_engine.projection.follower import Follower
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.settings.damaged_files import find_damaged_files
-from flowplane_engine.sources.sources import Sources, Surroundings
+from flowplane_engine.sources.dependencies import Surroundings
+from flowplane_engine.sources.sources import Sources
 from flowplane_engine.stalls.finder import StallFinder
 from flowplane_engine.stalls.holds import Holds
 from flowplane_engine.stalls.own_lag import find_own_lag

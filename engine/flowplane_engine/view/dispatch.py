@@ -14,6 +14,7 @@ import msgspec
 
 from flowplane_engine.alerts import routes as alerts
 from flowplane_engine.contract.protocol import EVENTS_ROUTE, Answer
+from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.events import routes as events
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.exports import routes as exports
@@ -23,7 +24,7 @@ from flowplane_engine.monitors.comparison import routes as comparison
 from flowplane_engine.projection.database import is_damage
 from flowplane_engine.queries import instance, instances, overview, processes, waits
 from flowplane_engine.queries.diagram import routes as diagram
-from flowplane_engine.queries.request import Refused, Scope, ViewRequest, not_found
+from flowplane_engine.queries.request import ViewRequest, not_found
 from flowplane_engine.repairs import routes as repairs
 from flowplane_engine.sources import routes as sources
 from flowplane_engine.support.redaction import describe_failure
@@ -33,7 +34,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.contract.protocol import Question
-    from flowplane_engine.queries.request import Json, Routes
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes
     from flowplane_engine.view.app import View
 
 logger = logging.getLogger(__name__)

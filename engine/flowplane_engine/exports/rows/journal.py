@@ -10,7 +10,7 @@ from flowplane_engine.projection.large_trees import ON_SHORTENING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.export import Export
+    from flowplane_engine.exports.journal import Subscriber
 
 # In the order in which they are copied. An entry's `source` is an index of these.
 SOURCES: Final = ("instances", "elements", "incidents", "variables")
@@ -37,7 +37,7 @@ class RowJournal(Journal):
     schema = """CREATE TABLE IF NOT EXISTS changes (number INTEGER PRIMARY KEY AUTOINCREMENT, source INT, row INT,
         is_new INT, noted_at INT, UNIQUE (source, row, is_new));"""
 
-    def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
+    def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
         triggers = [(ON_SHORTENING, _COUNT_OMISSION)]
         for source, table in enumerate(SOURCES):
             triggers += [

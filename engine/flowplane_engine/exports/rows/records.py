@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.exports.journal import Feed, Page
 from flowplane_engine.exports.rows.journal import SOURCES, RowJournal
-from flowplane_engine.queries.rows import JOIN_PLACE, PLACE, read_rows
+from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, read_rows
 
 if TYPE_CHECKING:
     import sqlite3

@@ -14,8 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.core.tracing import Tracer
-    from flowplane_engine.exports.export import Export
-    from flowplane_engine.exports.journal import Position
+    from flowplane_engine.exports.journal import Position, Subscriber
 
 # The batch size of OpenTelemetry's SDKs, which collectors therefore accept.
 PAGE_SPANS: Final = 512
@@ -35,7 +34,7 @@ class SpanJournal(Journal):
     positions = "span_positions"
     schema = ""
 
-    def _list_triggers(self, _exports: Sequence[Export]) -> list[tuple[str, str]]:
+    def _list_triggers(self, _exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
         return [("DELETE ON instances", _COUNT_LOSS), (ON_SHORTENING, _COUNT_OMISSION)]
 
     def _begin_again(self, _mark: str) -> None:

@@ -10,7 +10,7 @@ from flowplane_engine.projection.large_trees import ON_SHORTENING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.export import Export
+    from flowplane_engine.exports.journal import Subscriber
 
 
 class Note(NamedTuple):
@@ -88,7 +88,7 @@ class TransitionJournal(Journal):
         instance INT, key INT, step INT, time INT, name TEXT, value TEXT);
     CREATE INDEX IF NOT EXISTS transitions_by_instance ON transitions (instance, time);"""
 
-    def _list_triggers(self, exports: Sequence[Export]) -> list[tuple[str, str]]:
+    def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
         deleting = "".join(_COUNT_LOSS.format(export=export) for export in exports) + _FORGET
         wants_variables = any(export.includes_variables for export in exports)
         return [*_TRIGGERS, ("DELETE ON instances", deleting), *(_VARIABLE_TRIGGERS if wants_variables else ())]

@@ -6,7 +6,7 @@ import hashlib
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.projection.definitions import Role
-from flowplane_engine.queries.rows import JOIN_PLACE, PLACE, read_rows
+from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, read_rows
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:

@@ -7,17 +7,19 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
+from flowplane_engine.contract.requests import Input, Refused
 from flowplane_engine.monitors.comparison.comparisons import StoredModel, is_installed
 from flowplane_engine.monitors.comparison.job import Cases, Variant
 from flowplane_engine.monitors.graph import read_totals
 from flowplane_engine.monitors.routes import find_tracker
 from flowplane_engine.monitors.tables import split_numbers
-from flowplane_engine.queries.request import Input, Refused, writing
+from flowplane_engine.queries.request import writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
+    from flowplane_engine.contract.requests import Json
     from flowplane_engine.monitors.tracker import Tracker
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _MAX_MODEL_BYTES: Final = 1024 * 1024
 _VARIANTS: Final = "SELECT id, activities, count FROM monitor_variants WHERE monitor = ? ORDER BY 3 DESC, 1 LIMIT 500"

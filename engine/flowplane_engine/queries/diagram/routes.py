@@ -6,13 +6,15 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
+from flowplane_engine.contract.requests import Input, Refused
 from flowplane_engine.queries.diagram.automatic import lay_out
 from flowplane_engine.queries.diagram.drawn import read_layout
 from flowplane_engine.queries.diagram.parts import SCOPES, list_nodes
-from flowplane_engine.queries.request import Input, Refused, not_found
+from flowplane_engine.queries.request import not_found
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.request import Json, Routes, ViewRequest
+    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.queries.request import Routes, ViewRequest
 
 MAX_PARTS: Final = 2000
 

@@ -8,9 +8,9 @@ import pytest
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.connectors.kafka.consumer import Record
 from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.sources.dependencies import Surroundings
 from flowplane_engine.sources.kinds import EventReader, MessageReader
 from flowplane_engine.sources.reader import Page
-from flowplane_engine.sources.sources import Surroundings
 from flowplane_engine.support.channel import ChannelClosed
 from tests.view.scenario import ViewScenario
 from tests.view.sources.reading import event

@@ -1,4 +1,4 @@
-"""Reads rows as JSON objects, and lists of them page by page."""
+"""Reads lists page by page."""
 
 from __future__ import annotations
 
@@ -9,20 +9,18 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 import msgspec
 
-from flowplane_engine.queries.request import Input, Refused
-from flowplane_engine.support.times import to_datetime, to_ms
+from flowplane_engine.contract.requests import Input, Refused
+from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
-    from flowplane_engine.queries.request import Json
+    from flowplane_engine.contract.requests import Json
 
 # Counting further would take longer than finding the page.
 MAX_TOTAL: Final = 1000
-# Where a row is in the model. It needs the tables `steps s` and `definitions d`.
-PLACE: Final = "s.process_id, d.name AS process_name, d.version, s.element_id, s.name AS element_name"
-JOIN_PLACE: Final = "CROSS JOIN steps s ON s.id = {step} CROSS JOIN definitions d ON d.key = s.definition"
 
 
 class Page(Input, kw_only=True):
@@ -31,25 +29,6 @@ class Page(Input, kw_only=True):
     limit: Annotated[int, msgspec.Meta(ge=1, le=1000)] = 50
     cursor: str = ""
     order: Literal["asc", "desc"] | None = None
-
-
-def read_rows(database: sqlite3.Connection, query: str, values: Sequence[Any] = ()) -> list[Json]:
-    """Return a query's rows. A column's name tells its type: `*_at` is a time, `*key` a text, `is_*` true or false."""
-    cursor = database.execute(query, values)
-    names = [column[0] for column in cursor.description]
-    return [{name: convert(name, value) for name, value in zip(names, row, strict=True)} for row in cursor]
-
-
-def convert(name: str, value: Any) -> Any:
-    """Return a column's value for JSON."""
-    if value is None:
-        return None
-    # JavaScript's numbers cannot hold every key.
-    if name.endswith("key"):
-        return str(value)
-    if name.endswith("_at"):
-        return to_datetime(value)
-    return bool(value) if name.startswith("is_") else value
 
 
 @dataclass(slots=True)

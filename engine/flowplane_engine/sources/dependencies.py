@@ -1,0 +1,21 @@
+"""What sources use of the view."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.contract.protocol import Answer, Command, ViewSettings
+    from flowplane_engine.events.store import EventStore
+    from flowplane_engine.projection.follower import Follower
+
+
+class Surroundings(NamedTuple):
+    """The parts of the view that a source needs."""
+
+    events: EventStore
+    follower: Follower
+    settings: ViewSettings
+    send_command: Callable[[Command], Awaitable[Answer]]
