@@ -14,7 +14,7 @@ from benchmark.figures import Figure, table
 from benchmark.stall_cases import FAMILIES
 from benchmark.view.beside_engine import measure_age, measure_cost
 from benchmark.view.large import measure_questions
-from benchmark.view.stalls import TUNING_SEEDS, judge
+from benchmark.view.stalls import TUNING_SEEDS, evaluate
 
 CASES = len(TUNING_SEEDS)
 
@@ -22,7 +22,7 @@ CASES = len(TUNING_SEEDS)
 def measure_stalls(_program: list[str], _folder: Path) -> list[Figure]:
     """Judge the finder on cases that nobody has seen yet."""
     first = len(FAMILIES) * (len(TUNING_SEEDS) + secrets.randbelow(100_000))
-    score = judge(range(first, first + CASES))
+    score = evaluate(range(first, first + CASES))
     method = f"{CASES:,} cases, seeds from {first}: {score.right} right, {len(score.false)} false"
     return [
         Figure("stalls: precision", score.precision, 0.95, "", method, is_at_most=False),

@@ -8,14 +8,14 @@ import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from flowplane_engine.contract.protocol import LogRange, Progress, Question, ViewSettings
+from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.projection.database import measure_bytes, open_database, transaction
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.support.times import HOUR, SECOND
 from flowplane_engine.view.app import View
-from flowplane_engine.view.dispatch import answer
+from flowplane_engine.view.dispatch import respond
 
 from benchmark.figures import Figure
 from benchmark.models import ORDER, model
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     import sqlite3
     from pathlib import Path
 
-    from flowplane_engine.contract.protocol import Answer, Command
+    from flowplane_engine.contract.protocol import Command, Response
 
 SAMPLE = 1000
 COPIES = 1000
@@ -55,7 +55,7 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
         progress = Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
         view = View(database, progress, ViewSettings(str(folder)), _send_nothing)
         stalls_ms, stuck_ms = _time(view, "stalls"), _time(view, "instances?state=stuck")
-        stuck = json.loads(answer(view, Question("GET", "stalls", b"", None)).body)["stuck_count"]
+        stuck = json.loads(respond(view, ClientRequest("GET", "stalls", b"", None)).body)["stuck_count"]
         pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}
         megabytes = measure_bytes(database)[0] / 1e6
     slowest = max(pages, key=lambda path: pages[path])
@@ -117,12 +117,12 @@ def _time(view: View, target: str) -> float:
         # Time passes, so that no result is used again.
         view.follower.progress.now += 100 * SECOND
         view.follower.as_of, started_at = view.follower.progress.now, time.perf_counter()
-        response = answer(view, Question("GET", target, b"", None))
+        response = respond(view, ClientRequest("GET", target, b"", None))
         milliseconds.append((time.perf_counter() - started_at) * 1000)
         if response.detail or not json.loads(response.body)["items"]:
             raise RuntimeError(f"{target} has found nothing. {response.detail}")
     return statistics.median(milliseconds)
 
 
-async def _send_nothing(_: Command) -> Answer:
+async def _send_nothing(_: Command) -> Response:
     raise RuntimeError("There is no engine.")

@@ -44,7 +44,7 @@ class Score:
         return self.right / (self.right + len(self.missed))
 
 
-def judge(seeds: Iterable[int]) -> Score:
+def evaluate(seeds: Iterable[int]) -> Score:
     """Compare what the finder reports with the truth."""
     score = Score()
     for seed in seeds:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts.deliveries import Deliveries
-from flowplane_engine.alerts.evaluator import Judge
+from flowplane_engine.alerts.evaluator import Evaluator
 from flowplane_engine.alerts.webhooks import Webhook
 from flowplane_engine.contract.protocol import WEBHOOKS_FILE
 from flowplane_engine.projection.database import transaction
@@ -38,12 +38,12 @@ class Alerts:
         follower: Follower,
         settings: ViewSettings,
         find_stalls: Callable[[int | None], list[Stall]],
-        list_unjudged: Callable[[], list[str]],
+        list_unevaluated: Callable[[], list[str]],
     ) -> None:
-        """`list_unjudged` returns the monitors that cannot tell now which cases are stuck."""
+        """`list_unevaluated` returns the monitors that cannot tell now which cases are stuck."""
         self.file = EntryFile(Path(settings.data) / WEBHOOKS_FILE, Webhook)
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
-        self.judge = Judge(database, settings.alert_delay_seconds, list_unjudged)
+        self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
         self.deliveries = Deliveries(database, settings.networks)
         self.webhooks = {webhook.id: webhook for webhook in self.file.entries}
         self._database = database
@@ -56,7 +56,7 @@ class Alerts:
         """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
         self._store({**self.webhooks, webhook.id: webhook})
         with transaction(self._database):
-            self._announce(self.judge.list_open().values(), [webhook])
+            self._announce(self.evaluator.list_open().values(), [webhook])
 
     def delete_webhook(self, webhook_id: str) -> None:
         """Delete a webhook with its queue and log. Raises `OSError`."""
@@ -86,11 +86,13 @@ class Alerts:
             stalls = self._find_stalls(follower.as_of if is_complete else None)
             # One transaction, so that no alert changes without its messages.
             with transaction(self._database):
-                changed = self.judge.judge(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+                changed = self.evaluator.evaluate(
+                    stalls, follower.progress.now, time.monotonic(), is_complete=is_complete
+                )
                 self._announce(changed, list(self.webhooks.values()))
 
     def _announce(self, alerts: Iterable[int], webhooks: list[Webhook]) -> None:
-        for alert in map(self.judge.describe, alerts):
+        for alert in map(self.evaluator.describe, alerts):
             kind = "alert.closed" if alert["closed_at"] else "alert.opened"
             for webhook in webhooks:
                 if webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
@@ -112,5 +114,5 @@ class Alerts:
     async def _delete_old(self) -> None:
         while True:
             self.deliveries.delete_old(self._list_owners())
-            self.judge.delete_old(self._follower.progress.now)
+            self.evaluator.delete_old(self._follower.progress.now)
             await asyncio.sleep(_DELETION_SECONDS)

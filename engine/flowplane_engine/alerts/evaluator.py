@@ -40,17 +40,17 @@ DELETE FROM alerts WHERE closed_at < ?
     OR id IN (SELECT id FROM alerts WHERE closed_at IS NOT NULL ORDER BY closed_at DESC LIMIT -1 OFFSET ?)"""
 
 
-class Judge:
+class Evaluator:
     """Keeps the alerts. How long a stall has been there or away counts only while this process is watching."""
 
     def __init__(
-        self, database: sqlite3.Connection, delay_seconds: float, list_unjudged: Callable[[], list[str]] = list
+        self, database: sqlite3.Connection, delay_seconds: float, list_unevaluated: Callable[[], list[str]] = list
     ) -> None:
         """An alert opens after the delay, and closes after twice as long. Workers get that long to reconnect."""
         database.executescript(_TABLES)
         self._database = database
         self._delay = delay_seconds
-        self._list_unjudged = list_unjudged
+        self._list_unevaluated = list_unevaluated
         self._watched_since: float | None = None
         self._found_since: dict[str, float] = {}
         self._gone_since: dict[str, float] = {}
@@ -80,7 +80,7 @@ class Judge:
             "stall": _read_stall(stall, opened_at),
         }
 
-    def judge(self, stalls: Sequence[Stall], now: int, seconds: float, *, is_complete: bool) -> list[int]:
+    def evaluate(self, stalls: Sequence[Stall], now: int, seconds: float, *, is_complete: bool) -> list[int]:
         """Return the alerts that this opens or closes.
 
         Args:
@@ -134,7 +134,7 @@ class Judge:
         content, seen_at, build, token = database.execute(query, (alert,)).fetchone()
         stall = _read_stall(content, now)
         if stall["reason"] == Reason.WAITING_CASE:
-            return stall["subject"] in self._list_unjudged()
+            return stall["subject"] in self._list_unevaluated()
         if build == count_rebuilds(database):
             return False
         if stall["reason"] == Reason.UNMATCHED_MESSAGE:

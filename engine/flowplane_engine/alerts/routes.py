@@ -53,7 +53,7 @@ def _list_alerts(request: ViewRequest) -> Json:
     wanted, listing = request.read_query(_AlertFilter), Listing("alerts", ("id", "id"), is_descending=True)
     listing.filter("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END = ?", wanted.state)
     page = listing.read(request.database, wanted, "SELECT ? AS id")
-    return page | {"items": [request.view.alerts.judge.describe(item["id"]) for item in page["items"]]}
+    return page | {"items": [request.view.alerts.evaluator.describe(item["id"]) for item in page["items"]]}
 
 
 # Webhooks -------------------------------------------------------------------------------------------------------------

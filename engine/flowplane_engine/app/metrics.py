@@ -62,7 +62,7 @@ class _NodeCollector(Collector):
             (
                 "pending_requests",
                 "Requests between partitions that have not arrived yet",
-                self._node.carrier.count_pending() if self._node.carrier else 0,
+                self._node.relay.count_pending() if self._node.relay else 0,
             ),
             *((name, text, self._status[name]) for name, text in GAUGES.items()),
         ]

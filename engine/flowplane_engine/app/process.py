@@ -54,7 +54,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     authorize = verifier.authorize if verifier else None
     resources = ResourceMeter(node, folder.path)
     view = ViewHost(node, resources, settings, versions.current, RestService(handlers, node).route)
-    handlers = view.sightings.watch(handlers) if settings.has_view else handlers
+    handlers = view.presence.watch(handlers) if settings.has_view else handlers
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)

@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.app.event_admission import EventAdmission
-from flowplane_engine.app.worker_presence import WorkerSightings
+from flowplane_engine.app.worker_presence import WorkerPresence
 from flowplane_engine.contract import protocol
-from flowplane_engine.contract.protocol import Answer, LogRange, Progress, Question, Sightings, Stored
+from flowplane_engine.contract.protocol import ClientRequest, LogRange, Presence, Progress, Response, Stored
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.rpc.http import HttpError, HttpHead
 from flowplane_engine.storage.layout import VIEW_NODE
@@ -41,10 +41,10 @@ logger = logging.getLogger(__name__)
 # Under load the view stores this much of the log in one transaction.
 _REPORT_SECONDS: Final = 0.25
 _IDLE_REPORT_SECONDS: Final = 5.0
-_ANSWER_SECONDS: Final = 10.0
+_RESPONSE_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
-_MAX_QUESTIONS: Final = 32
+_MAX_REQUESTS: Final = 32
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 # With one of these the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (
@@ -56,7 +56,7 @@ _FILES_WITH_WORK: Final = (
     protocol.DAMAGED_FILES,
 )
 # A timeout is an OSError.
-_NO_ANSWER: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
+_NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
 
 class ViewHost:
@@ -66,7 +66,7 @@ class ViewHost:
         self, node: Node, resources: ResourceMeter, settings: Settings, origin: Origin, commands: HttpService
     ) -> None:
         """`commands` runs the repairs that the view asks for."""
-        self.sightings = WorkerSightings()
+        self.presence = WorkerPresence()
         self._node = node
         self._resources = resources
         self._settings = settings
@@ -79,8 +79,8 @@ class ViewHost:
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
-        self._questions = 0
-        self._events = EventAdmission(self._ask_child)
+        self._requests = 0
+        self._events = EventAdmission(self._call_child)
         if not settings.has_view:
             node.tracing.follow(None)
         if self._is_here:
@@ -95,20 +95,20 @@ class ViewHost:
             return {"view": state, "unviewed_records": 0, "attention": None}
         positions = self._stored.positions
         behind = sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
-        is_silent = time.monotonic() - self._heard_at > _IDLE_REPORT_SECONDS + _ANSWER_SECONDS
+        is_silent = time.monotonic() - self._heard_at > _IDLE_REPORT_SECONDS + _RESPONSE_SECONDS
         state = "behind" if is_silent else self._stored.state
         return {"view": state, "unviewed_records": behind, "attention": self._stored.attention}
 
-    async def ask(self, question: Question) -> Answer:
+    async def request(self, call: ClientRequest) -> Response:
         """Return the view's answer. Raises `HttpError`."""
         if not self._settings.has_view:
             raise HttpError(HTTPStatus.NOT_IMPLEMENTED, "This engine runs without a view (--view no).")
         try:
-            return await self._send(question)
-        except _NO_ANSWER:
+            return await self._send(call)
+        except _NO_RESPONSE:
             where = f", which runs on node {VIEW_NODE}," if self._node.layout.is_cluster else ""
-            advice = "Try again soon." if question.method == "GET" else "Check later whether it got this request."
-            if question.brings_events:
+            advice = "Try again soon." if call.method == "GET" else "Check later whether it got this request."
+            if call.brings_events:
                 advice = "Send the events again. Those that it has already stored count once."
             detail = f"The view{where} does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
@@ -116,42 +116,46 @@ class ViewHost:
     async def run(self) -> None:
         """Keep the view running and informed, until this is cancelled."""
         if self._settings.has_view:
-            await asyncio.gather(self._report_sightings(), *([self._keep_running()] if self._is_here else []))
+            await asyncio.gather(self._report_presence(), *([self._keep_running()] if self._is_here else []))
 
     # Requests ---------------------------------------------------------------------------------------------------------
 
-    async def _send(self, request: Question | Sightings) -> Answer:
+    async def _send(self, request: ClientRequest | Presence) -> Response:
         if not self._is_here:
-            if content := await self._node.ask_view_node(protocol.encode(request), _ANSWER_SECONDS + 1):
-                return protocol.read_answer(content)
+            if content := await self._node.call_view_node(protocol.encode(request), _RESPONSE_SECONDS + 1):
+                return protocol.read_response(content)
             raise Unavailable("The view has not answered its own node.")
         if self._channel and self._channel.unsent_bytes > _MAX_UNSENT_BYTES:
             raise Unavailable("The view takes nothing.")
-        if isinstance(request, Question) and request.brings_events:
-            return await self._events.ask(request)
-        if self._questions >= _MAX_QUESTIONS:
+        if isinstance(request, ClientRequest) and request.brings_events:
+            return await self._events.request(request)
+        if self._requests >= _MAX_REQUESTS:
             raise Unavailable("The view is busy.")
-        self._questions += 1
+        self._requests += 1
         try:
-            return await self._ask_child(request)
+            return await self._call_child(request)
         finally:
-            self._questions -= 1
+            self._requests -= 1
 
-    async def _ask_child(self, request: Question | Sightings) -> Answer:
-        if isinstance(request, Question):
-            request.deadline = time.monotonic() + _ANSWER_SECONDS - 1
+    async def _call_child(self, request: ClientRequest | Presence) -> Response:
+        if isinstance(request, ClientRequest):
+            request.deadline = time.monotonic() + _RESPONSE_SECONDS - 1
         try:
-            async with asyncio.timeout(_ANSWER_SECONDS):
+            async with asyncio.timeout(_RESPONSE_SECONDS):
                 while self._channel is None:
                     self._is_needed = True
                     self._has_news.set()
                     await self._is_connected.wait()
                 channel, request.progress = self._channel, self._describe_progress()
-                answer = protocol.read_answer(await channel.ask(protocol.encode(request)))
-                if isinstance(request, Question) and request.method != "GET" and request.target.startswith("exports"):
+                response = protocol.read_response(await channel.request(protocol.encode(request)))
+                if (
+                    isinstance(request, ClientRequest)
+                    and request.method != "GET"
+                    and request.target.startswith("exports")
+                ):
                     # The client's next instance must find tracing on or off.
                     await self._report_once(channel)
-                return answer
+                return response
         except ChannelClosed:
             self._has_news.set()
             raise
@@ -159,21 +163,21 @@ class ViewHost:
     async def _serve_peer(self, content: bytes) -> bytes:
         request = protocol.read_request(content)
         assert not isinstance(request, Progress)
-        with suppress(*_NO_ANSWER):
+        with suppress(*_NO_RESPONSE):
             return protocol.encode(await self._send(request))
         return b""
 
     async def _run_command(self, content: bytes) -> bytes:
         command = protocol.read_command(content)
         response = await self._commands(HttpHead(command.method, command.path))(command.body)
-        return protocol.encode(Answer(response.status, response.body))
+        return protocol.encode(Response(response.status, response.body))
 
-    async def _report_sightings(self) -> None:
+    async def _report_presence(self) -> None:
         while True:
-            await asyncio.sleep(protocol.SIGHTING_SECONDS)
-            if workers := self.sightings.take():
-                with suppress(*_NO_ANSWER):
-                    await self._send(Sightings(workers))
+            await asyncio.sleep(protocol.PRESENCE_SECONDS)
+            if workers := self.presence.take():
+                with suppress(*_NO_RESPONSE):
+                    await self._send(Presence(workers))
 
     def _describe_progress(self) -> Progress:
         node = self._node
@@ -247,7 +251,7 @@ class ViewHost:
 
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
-        self._stored = protocol.read_stored(await channel.ask(protocol.encode(progress)))
+        self._stored = protocol.read_stored(await channel.request(protocol.encode(progress)))
         self._node.tracing.follow(self._stored.tracing)
         return progress
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.app.control_routes import NO_STORE, PREFIX, ControlRoutes
-from flowplane_engine.contract.protocol import Question
+from flowplane_engine.contract.protocol import ClientRequest
 from flowplane_engine.rest.service import check_access
 from flowplane_engine.rpc.http import HttpError, HttpResponse
 
@@ -66,19 +66,19 @@ class ViewRoutes:
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
 
     async def _describe_archive(self, _body: bytes) -> HttpResponse:
-        answer = {"archived_ends": await self._find_archived_ends()}
-        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(answer), headers=NO_STORE)
+        response = {"archived_ends": await self._find_archived_ends()}
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(response), headers=NO_STORE)
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
-        question = Question(method, head.target.removeprefix(PREFIX), body, scopes)
-        question.content_type, question.event_headers = head.content_type, head.event_headers
+        call = ClientRequest(method, head.target.removeprefix(PREFIX), body, scopes)
+        call.content_type, call.event_headers = head.content_type, head.event_headers
         try:
-            answer = await self._view.ask(question)
+            response = await self._view.request(call)
         except HttpError as error:
             return error.describe(head.target)
-        if answer.detail:
-            status = HTTPStatus(answer.status)
+        if response.detail:
+            status = HTTPStatus(response.status)
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
-            return HttpError(status, answer.detail, title=answer.title, headers=headers).describe(head.target)
-        return HttpResponse(HTTPStatus(answer.status), answer.body, headers=NO_STORE)
+            return HttpError(status, response.detail, title=response.title, headers=headers).describe(head.target)
+        return HttpResponse(HTTPStatus(response.status), response.body, headers=NO_STORE)

@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from flowplane_engine.gateway.handlers import Handlers
 
 # Pairs of job type and worker in one report, and the characters of a type. Clients choose both freely.
-_MAX_SIGHTINGS: Final = 2000
+_MAX_WORKERS: Final = 2000
 _MAX_TYPE_LENGTH: Final = 1000
 
 
-class WorkerSightings:
+class WorkerPresence:
     """The workers that wait for jobs now, or have done so since the last report."""
 
     def __init__(self) -> None:
@@ -34,11 +34,11 @@ class WorkerSightings:
     def take(self) -> list[tuple[str, str]]:
         """Return the pairs of job type and worker for a report."""
         seen, self._seen = self._seen, set()
-        return list(seen.union(self._waiting))[:_MAX_SIGHTINGS]
+        return list(seen.union(self._waiting))[:_MAX_WORKERS]
 
     async def _follow(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
         worker = request.type[:_MAX_TYPE_LENGTH], request.worker[:MAX_WORKER_NAME_LENGTH]
-        if len(self._seen) < _MAX_SIGHTINGS and all(worker):
+        if len(self._seen) < _MAX_WORKERS and all(worker):
             self._seen.add(worker)
         self._waiting[worker] += 1
         try:

@@ -48,7 +48,7 @@ class PeerCalls:
         self._background = BackgroundTasks()
         self._handlers: Mapping[str, Callable[[bytes], Awaitable[bytes]]] = {}
 
-    async def ask(self, peer: str, topic: str, content: bytes, seconds: float) -> bytes:
+    async def request(self, peer: str, topic: str, content: bytes, seconds: float) -> bytes:
         """Return another node's response.
 
         Raises:

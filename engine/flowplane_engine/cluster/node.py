@@ -129,19 +129,19 @@ class ClusterNode(Node):
         leader = self._leadership.leaders.get(partition)
         if leader is None or leader.token == self._token:
             raise NotLeader
-        return await self._calls.ask(leader.token, _CALL_TOPIC, call, seconds)
+        return await self._calls.request(leader.token, _CALL_TOPIC, call, seconds)
 
     @property
     def log_access(self) -> LogAccess | None:
         """See `Node`."""
         return self._connection.access
 
-    async def ask_view_node(self, content: bytes, seconds: float) -> bytes:
+    async def call_view_node(self, content: bytes, seconds: float) -> bytes:
         """See `Node`."""
         peer = self._peers.alive.get(VIEW_NODE)
         if peer is None or not peer.has_view:
             raise NotLeader
-        return await self._calls.ask(peer.token, _VIEW_TOPIC, content, seconds)
+        return await self._calls.request(peer.token, _VIEW_TOPIC, content, seconds)
 
     async def find_ends(self) -> dict[int, int]:
         """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.

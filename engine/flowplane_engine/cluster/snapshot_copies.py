@@ -76,6 +76,6 @@ class SnapshotCopies:
     async def _download(self, peer: Heartbeat, partition: int, position: int, add: Callable[[bytes], None]) -> None:
         for offset in count(0, _PIECE_BYTES):
             request = msgspec.msgpack.encode(_PieceRequest(partition, position, offset))
-            add(piece := await self._calls.ask(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS))
+            add(piece := await self._calls.request(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS))
             if len(piece) < _PIECE_BYTES:
                 return

@@ -1,4 +1,4 @@
-"""What a node and its view tell each other. Other releases pass these on, so new fields have a default."""
+"""What a node and its view tell each other. Other releases pass these on, so tags stay and new fields have a default."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MODELS_FOLDER: Final = "monitor-models"
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
 MESSAGE_QUOTA: Final = "message_quota"
-SIGHTING_SECONDS: Final = 5.0
+PRESENCE_SECONDS: Final = 5.0
 
 
 class ViewSettings(msgspec.Struct, frozen=True):
@@ -135,14 +135,14 @@ class Stored(msgspec.Struct):
     tracing: Tracing | None = None
 
 
-class Sightings(msgspec.Struct, tag=True):
+class Presence(msgspec.Struct, tag="Sightings"):
     """The job types and names of the workers that have just asked a node for jobs."""
 
     workers: list[tuple[str, str]]
     progress: Progress | None = None
 
 
-class Question(msgspec.Struct, tag=True):
+class ClientRequest(msgspec.Struct, tag="Question"):
     """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
 
     After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
@@ -172,7 +172,7 @@ class Command(msgspec.Struct):
     body: bytes
 
 
-class Answer(msgspec.Struct):
+class Response(msgspec.Struct):
     """An HTTP status with a JSON body, or with the `detail` and `title` of a problem."""
 
     status: int
@@ -182,10 +182,10 @@ class Answer(msgspec.Struct):
 
 
 encode = msgspec.msgpack.Encoder().encode
-_requests: msgspec.msgpack.Decoder[Progress | Sightings | Question] = msgspec.msgpack.Decoder(
-    Progress | Sightings | Question
+_requests: msgspec.msgpack.Decoder[Progress | Presence | ClientRequest] = msgspec.msgpack.Decoder(
+    Progress | Presence | ClientRequest
 )
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
 read_command = msgspec.msgpack.Decoder(Command).decode
-read_answer = msgspec.msgpack.Decoder(Answer).decode
+read_response = msgspec.msgpack.Decoder(Response).decode

@@ -17,7 +17,7 @@ from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.listing import MAX_TOTAL, Listing, Page
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.protocol import Question
+    from flowplane_engine.contract.protocol import ClientRequest
     from flowplane_engine.contract.requests import Json
     from flowplane_engine.events.cloudevents import Event
     from flowplane_engine.queries.request import Routes, ViewRequest
@@ -40,10 +40,10 @@ class _Data(msgspec.Struct):
     data_base64: str | None = None
 
 
-async def receive(request: ViewRequest, question: Question) -> Json:
+async def receive(request: ViewRequest, call: ClientRequest) -> Json:
     """Store all events of a request or none, and count them once they are on the disk. Raises `Refused`."""
     request.read_query(Input)
-    events = _read_request(question, request.view.follower.progress.now)
+    events = _read_request(call, request.view.follower.progress.now)
     if not request.view.events.has_room:
         raise _lack_space()
     try:
@@ -55,14 +55,14 @@ async def receive(request: ViewRequest, question: Question) -> Json:
     return {"accepted_count": added, "repeated_count": len(events) - added}
 
 
-def _read_request(question: Question, now: int) -> list[Event]:
-    attributes = {name: _decode_header(name, value) for name, value in question.event_headers or ()}
+def _read_request(call: ClientRequest, now: int) -> list[Event]:
+    attributes = {name: _decode_header(name, value) for name, value in call.event_headers or ()}
     try:
-        return read_events(question.body, question.content_type, attributes, now)
+        return read_events(call.body, call.content_type, attributes, now)
     except TooLarge as error:
         raise Refused(f"{error} Nothing was stored.", HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "TOO_LARGE") from None
     except InvalidEvent as error:
-        if question.event_headers is None:
+        if call.event_headers is None:
             # The event may be in headers that were dropped, and a sender would not repeat it after a 400.
             detail = "The request came through a node of an earlier release. Send it again when the upgrade is done."
             raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE") from None

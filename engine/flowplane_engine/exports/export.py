@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from flowplane_engine.projection.follower import Follower
 
 
-class Surroundings(NamedTuple):
+class Dependencies(NamedTuple):
     """What a destination may use of the view."""
 
     database: sqlite3.Connection
@@ -70,6 +70,6 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """Return what only the response to its creation shows."""
         return {}
 
-    def connect(self, view: Surroundings) -> tuple[Feed[Any], Destination[Any]]:
+    def connect(self, view: Dependencies) -> tuple[Feed[Any], Destination[Any]]:
         """Import and return the parts that read and send its records."""
         raise NotImplementedError

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Export, Surroundings
+    from flowplane_engine.exports.export import Dependencies, Export
     from flowplane_engine.exports.journal import Feed, Journal
 
 logger = logging.getLogger(__name__)
@@ -50,7 +50,7 @@ class Exporter:
     """Stores its position only after the destination has confirmed a page."""
 
     def __init__(
-        self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Surroundings
+        self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Dependencies
     ) -> None:
         self.export = export
         self._journal = journal

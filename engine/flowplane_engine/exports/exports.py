@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.export import Surroundings
+from flowplane_engine.exports.export import Dependencies
 from flowplane_engine.exports.kinds import KINDS, name_file
 from flowplane_engine.settings.store import EntryFile
 
@@ -32,7 +32,7 @@ class Exports:
 
     def __init__(self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings) -> None:
         self.exporters: dict[str, Exporter] = {}
-        self._view = Surroundings(database, follower, settings)
+        self._view = Dependencies(database, follower, settings)
         self.files = {name: EntryFile(Path(settings.data) / name_file(name), kind) for name, kind in KINDS.items()}
         self._journals: dict[type[Journal], Journal] = {}
         self._tasks: list[asyncio.Task[None]] = []

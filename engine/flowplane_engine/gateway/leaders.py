@@ -115,8 +115,8 @@ class Leaders:
 
     async def _run_here(self, partition: int, name: str, request: Any) -> Any:
         response = await self._handlers[partition][name](request)
-        carrier = self._node.carrier
+        relay = self._node.relay
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
-        if name in _DEPLOYMENTS and carrier and not await carrier.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
+        if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise RpcError(RpcStatus.UNAVAILABLE, "The deployment is stored, but not on all partitions yet. Try again.")
         return response

@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.projection.retention import PAST_MS
-from flowplane_engine.stalls.baselines import Pace, learn_pace
+from flowplane_engine.stalls.baselines import Baseline, learn_baseline
 from flowplane_engine.support.times import HOUR, MINUTE
 
 if TYPE_CHECKING:
@@ -28,39 +28,39 @@ _COUNT_STOPPED: Final = """
 SELECT count(*) FROM (SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at >= ? AND last_at < ? LIMIT ?)"""
 
 
-class Past(NamedTuple):
-    """`pace` is None if too few cases have gone on."""
+class ActivityBaseline(NamedTuple):
+    """`baseline` is None if too few cases have gone on."""
 
-    pace: Pace | None
+    baseline: Baseline | None
     is_end: bool
 
 
-class Pasts:
+class ActivityBaselines:
     """The pasts of one monitor's activities."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
-        self._known: dict[int, Past] = {}
+        self._known: dict[int, ActivityBaseline] = {}
         self._since = 0
 
-    def find(self, activity: int, now: int) -> Past:
+    def find(self, activity: int, now: int) -> ActivityBaseline:
         """Return an activity's past."""
         if not 0 <= now - self._since < _KEPT_MS:
             self._known, self._since = {}, now
         past = self._known.get(activity) or self._read(activity, now)
-        if past.pace and past.pace.count >= _LONG_PAST:
+        if past.baseline and past.baseline.count >= _LONG_PAST:
             self._known[activity] = past
         return past
 
-    def _read(self, activity: int, now: int) -> Past:
+    def _read(self, activity: int, now: int) -> ActivityBaseline:
         slots = self._database.execute(_SLOTS, (activity, (now - PAST_MS) // HOUR, now // HOUR)).fetchall()
-        if (pace := learn_pace([slot[:4] for slot in slots], now, is_done_by_people=False)) is None:
-            return Past(None, self._have_stopped(activity, 0, now + 1, _MIN_ENDS))
+        if (baseline := learn_baseline([slot[:4] for slot in slots], now, is_done_by_people=False)) is None:
+            return ActivityBaseline(None, self._have_stopped(activity, 0, now + 1, _MIN_ENDS))
         # Only the time before the middle of the waits that have ended counts. Stuck cases do not move that middle, so
         # an outage would have to outlast it to look like an end.
-        middle = round(sum(slot[-1] for slot in slots) / pace.count)
-        needed = max(math.ceil(pace.count / 2 * _MIN_SHARE_OF_ENDS / (1 - _MIN_SHARE_OF_ENDS)), _MIN_ENDS)
-        return Past(pace, self._have_stopped(activity, now - PAST_MS, middle, needed))
+        middle = round(sum(slot[-1] for slot in slots) / baseline.count)
+        needed = max(math.ceil(baseline.count / 2 * _MIN_SHARE_OF_ENDS / (1 - _MIN_SHARE_OF_ENDS)), _MIN_ENDS)
+        return ActivityBaseline(baseline, self._have_stopped(activity, now - PAST_MS, middle, needed))
 
     def _have_stopped(self, activity: int, since: int, until: int, count: int) -> bool:
         """Return whether this many cases have had their last step at an activity in a period."""

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from flowplane_engine.stalls.finder import StallFinder
 
 
-class Surroundings(NamedTuple):
+class Dependencies(NamedTuple):
     """What monitors read of the view. `own_source` begins the sources of the events that the cluster exports."""
 
     database: sqlite3.Connection

@@ -11,7 +11,7 @@ from flowplane_engine.contract.protocol import MONITORS_FILE
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.origin import name_own_sources
 from flowplane_engine.monitors.definition import Monitor
-from flowplane_engine.monitors.dependencies import Surroundings
+from flowplane_engine.monitors.dependencies import Dependencies
 from flowplane_engine.settings.store import EntryFile
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class Monitors:
         stalls: StallFinder,
         settings: ViewSettings,
     ) -> None:
-        self._around = Surroundings(database, follower, events, stalls, name_own_sources(settings))
+        self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings))
         self.file = EntryFile(Path(settings.data) / MONITORS_FILE, Monitor)
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
@@ -82,10 +82,10 @@ class Monitors:
         stalls = [stall for tracker in self._list_trackers() for stall in tracker.find_stalls(now).values()]
         return sorted(stalls, key=lambda stall: -stall.count)[:_MAX_STALLS]
 
-    def list_unjudged(self) -> list[str]:
+    def list_unevaluated(self) -> list[str]:
         """Return the ids of the monitors that cannot tell now which cases are stuck."""
-        judged = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_judged}
-        return [monitor_id for monitor_id in self.definitions if monitor_id not in judged]
+        evaluated = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_evaluated}
+        return [monitor_id for monitor_id in self.definitions if monitor_id not in evaluated]
 
     def make_room(self, max_bytes: int) -> Iterator[None]:
         """Delete old cases while the file of events is larger than this. Yields between transactions."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.monitors.baselines import Pasts
+from flowplane_engine.monitors.baselines import ActivityBaselines
 from flowplane_engine.monitors.names import CANCELLATION, Names
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS
 from flowplane_engine.stalls.finder import measure_rest
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.monitors.cases import Cases
     from flowplane_engine.monitors.definition import Monitor
     from flowplane_engine.monitors.names import Activity
-    from flowplane_engine.stalls.baselines import Pace
+    from flowplane_engine.stalls.baselines import Baseline
     from flowplane_engine.stalls.finder import StallFinder
 
 # Nobody can cancel a case that will never go on, so its report has to end by itself.
@@ -46,7 +46,7 @@ class CaseStalls:
         self._database = cases.database
         self._number = cases.monitor
         self._in_engine = in_engine
-        self._pasts = Pasts(cases.database)
+        self._baselines = ActivityBaselines(cases.database)
         self._stalls: dict[int, Stall] = {}
         self._found_at = 0
         self._rest_ms = 0.0
@@ -67,22 +67,27 @@ class CaseStalls:
 
     def is_end(self, monitor: Monitor, number: int, activity: Activity, now: int) -> bool:
         """Return whether cases are complete at an activity."""
-        return _is_given_end(monitor, activity) or (not monitor.end_activities and self._pasts.find(number, now).is_end)
+        return _is_given_end(monitor, activity) or (
+            not monitor.end_activities and self._baselines.find(number, now).is_end
+        )
 
     def _search(self, monitor: Monitor, now: int) -> dict[int, Stall]:
-        activities, paces = Names(self._database, self._number).activities, {}
+        activities, baselines = Names(self._database, self._number).activities, {}
         for number, activity in activities.items():
             has_waiting = self._database.execute(_HAS_WAITING, (number, now - MIN_WAIT_MS)).fetchone()
             if not has_waiting or self.is_end(monitor, number, activity, now):
                 continue
-            if (pace := self._pasts.find(number, now).pace) is not None:
-                cutoff, ends = pace.find_cutoff(now, pace.limit), self._list_ends(monitor, activities, number, now)
+            if (baseline := self._baselines.find(number, now).baseline) is not None:
+                cutoff, ends = (
+                    baseline.find_cutoff(now, baseline.limit),
+                    self._list_ends(monitor, activities, number, now),
+                )
                 if self._database.execute(_MARK, (number, cutoff - _REPORTED_MS, cutoff, _to_json(ends))).rowcount:
-                    paces[number] = pace
-        if paces and monitor.processes:
+                    baselines[number] = baseline
+        if baselines and monitor.processes:
             self._database.execute(_UNMARK, (self._number, _to_json(self._in_engine.list_instances(now))))
         return {
-            number: _describe(monitor, activities[number], paces[number], count, since, now)
+            number: _describe(monitor, activities[number], baselines[number], count, since, now)
             for number, count, since in self._database.execute(_SUMMARIZE, (self._number,)).fetchall()
         }
 
@@ -108,8 +113,8 @@ def _to_json(numbers: list[int]) -> str:
     return msgspec.json.encode(numbers).decode()
 
 
-def _describe(monitor: Monitor, activity: Activity, pace: Pace, count: int, since: int, now: int) -> Stall:
+def _describe(monitor: Monitor, activity: Activity, baseline: Baseline, count: int, since: int, now: int) -> Stall:
     place = Place(monitor.id, monitor.name, activity.id, activity.name, ())
     return Stall(
-        Reason.WAITING_CASE, *pace.explain(count, "case", now - since), _ADVICE, count, since, monitor.id, place
+        Reason.WAITING_CASE, *baseline.explain(count, "case", now - since), _ADVICE, count, since, monitor.id, place
     )

@@ -12,7 +12,7 @@ from flowplane_engine.monitors.stalls import CaseStalls
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors.definition import Monitor
-    from flowplane_engine.monitors.dependencies import Surroundings
+    from flowplane_engine.monitors.dependencies import Dependencies
     from flowplane_engine.stalls.stall import Stall
 
 # Under a steady load something is always pending. This much is read within about a second.
@@ -26,7 +26,7 @@ class Tracker:
         number: the value of the column `monitor` in its rows.
     """
 
-    def __init__(self, monitor: Monitor, number: int, around: Surroundings) -> None:
+    def __init__(self, monitor: Monitor, number: int, around: Dependencies) -> None:
         self.monitor = monitor
         self.number = number
         self.database = around.events.database
@@ -48,7 +48,7 @@ class Tracker:
         return not self.pending_count and not self._is_searching
 
     @property
-    def is_judged(self) -> bool:
+    def is_evaluated(self) -> bool:
         """Whether a step that a case lacks has really not happened."""
         is_near = self.pending_count <= _MAX_PENDING_WHEN_JUDGED and not self._is_searching
         return self._has_caught_up and is_near and self._events.has_room
@@ -63,7 +63,7 @@ class Tracker:
             return False
         self._event_steps.work()
         has_instances = self.engine_steps is not None and self.engine_steps.work()
-        self._has_caught_up = self.is_caught_up or self.is_judged
+        self._has_caught_up = self.is_caught_up or self.is_evaluated
         return has_instances or self._event_steps.pending_count > 0
 
     def refresh(self) -> None:
@@ -77,7 +77,7 @@ class Tracker:
 
     def find_stalls(self, now: int) -> dict[int, Stall]:
         """Return the stalls by the numbers of their activities. The table `stuck_cases` then has their cases."""
-        if self.is_judged:
+        if self.is_evaluated:
             return self.stalls.find(self.monitor, now)
         self.stalls.forget()
         return {}

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from flowplane_engine.monitors.definition import Monitor
-    from flowplane_engine.monitors.dependencies import Surroundings
+    from flowplane_engine.monitors.dependencies import Dependencies
 
 # What arrives in this time is stored in one transaction.
 _IDLE_SECONDS: Final = 0.25
@@ -32,7 +32,7 @@ SELECT max(changed_at) + 1 FROM (
 class Trackers:
     """All work is done in short steps, because the view answers nothing meanwhile."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: Dependencies) -> None:
         """Raises `LaterFormat`."""
         self._around = around
         self._database = around.events.database

@@ -122,7 +122,7 @@ class _Waiter:
         return job
 
 
-Handout = tuple[_Waiter, list[_HandedJob]]
+JobActivation = tuple[_Waiter, list[_HandedJob]]
 
 
 class JobDispatcher:
@@ -131,7 +131,7 @@ class JobDispatcher:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._waiters: dict[str, dict[_Waiter, None]] = {}
-        self._handouts: list[Handout] = []
+        self._activations: list[JobActivation] = []
 
     @property
     def waiting_workers(self) -> int:
@@ -176,13 +176,13 @@ class JobDispatcher:
         self._host.check_leading()
         watch = StreamWatch(request.type, request.limit, lambda: [self._host.engine.state], self._host.read_ms)
         waiter = _Waiter(request, watch)
-        watch.on_room = lambda: self._request_handout(waiter)
+        watch.on_room = lambda: self._request_activation(waiter)
         self._add(waiter)
         try:
             while True:
                 while waiter.arrived:
                     job = waiter.take_job()
-                    self._request_handout(waiter)
+                    self._request_activation(waiter)
                     yield job.description
                 # The error may have come just after jobs did, when the future was done already.
                 if waiter.error is not None:
@@ -211,14 +211,14 @@ class JobDispatcher:
             if not waiters:
                 del self._waiters[job_type]
 
-    def take_handouts(self) -> list[Handout]:
+    def take_activations(self) -> list[JobActivation]:
         """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""
-        handouts, self._handouts = self._handouts, []
-        return handouts
+        activations, self._activations = self._activations, []
+        return activations
 
-    def deliver(self, handouts: list[Handout]) -> None:
+    def deliver(self, activations: list[JobActivation]) -> None:
         """Deliver jobs to their workers, and release those whose worker has disconnected."""
-        for waiter, jobs in handouts:
+        for waiter, jobs in activations:
             if waiter.is_closed:
                 self._release(jobs)
             else:
@@ -232,11 +232,11 @@ class JobDispatcher:
                 if not waiter.is_stream:
                     self._expire(waiter)
 
-    def disconnect(self, error: Exception, undelivered: list[Handout]) -> None:
+    def disconnect(self, error: Exception, undelivered: list[JobActivation]) -> None:
         """End every wait with an error: this node no longer leads."""
         waiters = [waiter for waiters in self._waiters.values() for waiter in waiters]
         self._waiters.clear()
-        for waiter in waiters + [waiter for waiter, _ in undelivered + self.take_handouts()]:
+        for waiter in waiters + [waiter for waiter, _ in undelivered + self.take_activations()]:
             waiter.is_closed = True
             waiter.notify(error)
 
@@ -263,7 +263,7 @@ class JobDispatcher:
             if is_full or len(jobs) < count:
                 break
         if handed:
-            self._handouts.append((waiter, handed))
+            self._activations.append((waiter, handed))
 
     def _refuse_large_job(self, job: Job, size: int) -> None:
         """Turn a job that no worker can receive into an incident, or it would be tried forever."""
@@ -275,9 +275,9 @@ class JobDispatcher:
 
     def _add(self, waiter: _Waiter) -> None:
         self._waiters.setdefault(waiter.request.type, {})[waiter] = None
-        self._request_handout(waiter)
+        self._request_activation(waiter)
 
-    def _request_handout(self, waiter: _Waiter) -> None:
+    def _request_activation(self, waiter: _Waiter) -> None:
         if waiter.request.type in self._host.engine.state.ready_jobs:
             self._host.request_commit()
 

@@ -14,7 +14,7 @@ from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.ready_jobs import ReadyJobs
-from flowplane_engine.node.relay import Carrier
+from flowplane_engine.node.relay import Relay
 from flowplane_engine.node.tracing import TracingSwitch
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -60,7 +60,7 @@ class Node(ABC):
         self.replicas = replicas
         self.clock = clock
         self.capacity = capacity
-        self.carrier = Carrier(replicas) if len(replicas) > 1 else None
+        self.relay = Relay(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.address = ("", 0)
@@ -130,7 +130,7 @@ class Node(ABC):
     def log_access(self) -> LogAccess | None:
         """How this node last reached the logs."""
 
-    async def ask_view_node(self, content: bytes, seconds: float) -> bytes:
+    async def call_view_node(self, content: bytes, seconds: float) -> bytes:
         """Have `serve_view` of the node with the view answer. Raises as `forward`."""
         raise NotLeader
 

@@ -22,7 +22,7 @@ from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
-from flowplane_engine.node.jobs import Handout, JobDispatcher
+from flowplane_engine.node.jobs import JobActivation, JobDispatcher
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.redaction import describe_failure
 
@@ -100,7 +100,7 @@ class Batch:
 
     events: list[Event] = field(default_factory=list)
     callers: list[asyncio.Future[None]] = field(default_factory=list)
-    handouts: list[Handout] = field(default_factory=list)
+    activations: list[JobActivation] = field(default_factory=list)
     finished: list[FinishedInstance] = field(default_factory=list)
     time: int = 0
     needs_record: bool = False
@@ -142,12 +142,12 @@ class Partition:
         tracer: None while the cluster exports no traces.
     """
 
-    def __init__(self, clock: Clock, capacity: CapacitySource, *, has_rivals: bool = False) -> None:
-        """`has_rivals`: another node may have taken over, which this one learns only by an append."""
+    def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
+        """`is_replicated`: another node may have taken over, which this one learns only by an append."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.find_common_format: Callable[[], int] = lambda: FORMAT
         self.tracer: Tracer | None = None
-        self._has_rivals = has_rivals
+        self._is_replicated = is_replicated
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
@@ -301,7 +301,7 @@ class Partition:
     async def wait_for_disk(self) -> None:
         """Return once everything that is in memory now is on disk, and no other node has written since."""
         self.check_leading()
-        if not self.engine.events and not self._is_writing and not self._has_rivals:
+        if not self.engine.events and not self._is_writing and not self._is_replicated:
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._callers.append(future)
@@ -397,8 +397,10 @@ class Partition:
             # Some of these instances did not really finish, so their waiting callers get an error instead.
             events, finished = events[: self._failure.complete_events], []
         # An answer without events, such as "not found", is only true if this node still leads.
-        needs_record = bool(events) or (self._has_rivals and bool(self._callers))
-        batch = Batch(events, self._callers, self.jobs.take_handouts(), finished, self.engine.state.now, needs_record)
+        needs_record = bool(events) or (self._is_replicated and bool(self._callers))
+        batch = Batch(
+            events, self._callers, self.jobs.take_activations(), finished, self.engine.state.now, needs_record
+        )
         self._callers = []
         self._open_bytes = 0
         return batch
@@ -410,7 +412,7 @@ class Partition:
         for caller in batch.callers:
             if not caller.done():
                 caller.set_result(None)
-        self.jobs.deliver(batch.handouts)
+        self.jobs.deliver(batch.activations)
         for instance in batch.finished:
             for waiting in self._ends.pop(instance.key, ()):
                 if not waiting.done():
@@ -459,7 +461,7 @@ class Partition:
         for caller in callers:
             if not caller.done():
                 caller.set_exception(error)
-        self.jobs.disconnect(error, batch.handouts)
+        self.jobs.disconnect(error, batch.activations)
 
 
 def _detach(error: Exception) -> FailedItem | None:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 DELIVERY_SECONDS: Final = 2.0
 
 
-class Carrier:
+class Relay:
     """Serves the partitions that this node leads."""
 
     def __init__(self, replicas: Mapping[int, Replica]) -> None:

@@ -40,7 +40,7 @@ class Replica:
     def __init__(self, log: Log, folder: DataFolder, clock: EngineClock, capacity: Capacity) -> None:
         self.id = log.partition
         self.log = log
-        self.partition = Partition(clock, capacity, has_rivals=folder.layout.is_cluster)
+        self.partition = Partition(clock, capacity, is_replicated=folder.layout.is_cluster)
         self.snapshots = folder.snapshots_of(self.id)
         # In a cluster the log must stay until the other nodes have snapshots too.
         self.snapshotting = Snapshotting(self.snapshots, log, capacity, truncates=not folder.layout.is_cluster)

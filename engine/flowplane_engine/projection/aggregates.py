@@ -34,7 +34,7 @@ class Change(IntEnum):
     RESOLVED = 3
 
 
-class Tallies:
+class Aggregates:
     """Saves a write for each event."""
 
     def __init__(self) -> None:

@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.core import events as e
 from flowplane_engine.core.documents import split
-from flowplane_engine.projection.aggregates import Change, Tallies
+from flowplane_engine.projection.aggregates import Aggregates, Change
 from flowplane_engine.projection.definitions import Definitions, Role
 from flowplane_engine.projection.end_order import EndOrder
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
@@ -42,7 +42,7 @@ class Elements:
     def __init__(self, database: sqlite3.Connection, partition: int) -> None:
         self.now = 0
         self.is_restoring = False
-        self.tallies = Tallies()
+        self.aggregates = Aggregates()
         self.definitions = Definitions(database)
         self.traces = Traces(database)
         self.order = EndOrder(database, partition)
@@ -77,7 +77,7 @@ class Elements:
     def end_batch(self) -> None:
         """Count the waits that an event has interrupted. They are part of an element's usual past."""
         for step, since in self._interrupted:
-            self.tallies.add_wait(step, since, self.now)
+            self.aggregates.add_wait(step, since, self.now)
         self._interrupted.clear()
 
     def _remember(self, key: int, instance: int, step: int) -> tuple[int, int]:
@@ -98,7 +98,7 @@ class Elements:
         )
         self._add(event.key, event.key, None, step, 0)
         self.traces.add_instance(event)
-        self.tallies.count(Change.STARTED, process_id, self.now)
+        self.aggregates.count(Change.STARTED, process_id, self.now)
 
     def _enter(self, event: e.ElementEntered) -> None:
         instance, parent_step = self.locate(event.parent_key)
@@ -134,9 +134,9 @@ class Elements:
         if since is None:
             ending = execute("UPDATE incidents SET ended_at = ? WHERE owner = ? AND ended_at IS NULL", (now, key))
             if ending.rowcount:
-                self.tallies.count(Change.RESOLVED, step.process_id, now, ending.rowcount)
+                self.aggregates.count(Change.RESOLVED, step.process_id, now, ending.rowcount)
         elif not is_terminated:
-            self.tallies.add_wait(step_id, since, now)
+            self.aggregates.add_wait(step_id, since, now)
         elif step.role != Role.PROCESS:
             self._interrupted.append((step_id, since))
         state = "terminated" if is_terminated else "completed"
@@ -146,7 +146,7 @@ class Elements:
         if step.role == Role.PROCESS:
             state = "canceled" if is_terminated else "completed"
             execute("UPDATE instances SET state = ?, ended_at = ? WHERE key = ?", (state, now, key))
-            self.tallies.count(Change.ENDED, step.process_id, now)
+            self.aggregates.count(Change.ENDED, step.process_id, now)
             if is_terminated:
                 # People cancel what is stuck, so these waits are not usual.
                 self._interrupted.clear()

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core import events as e
 from flowplane_engine.core.snapshot_events import list_events
 from flowplane_engine.core.snapshot_rows import read_tables
-from flowplane_engine.projection.aggregates import Tallies
+from flowplane_engine.projection.aggregates import Aggregates
 from flowplane_engine.projection.database import key_range, transaction
 from flowplane_engine.projection.elements import Elements
 from flowplane_engine.projection.waits import Waits
@@ -58,12 +58,12 @@ class Projection:
         """Store the batches that end with the record at this position."""
         elements = self._elements
         with transaction(self._database):
-            elements.tallies, elements.is_restoring = Tallies(), False
+            elements.aggregates, elements.is_restoring = Aggregates(), False
             for batch in batches:
                 elements.now = batch.time
                 self._apply(batch.events)
                 elements.end_batch()
-            elements.tallies.store(self._database)
+            elements.aggregates.store(self._database)
             self._store_position(position, checksum)
 
     def restore(self, state: memoryview, position: int) -> Iterator[None]:

@@ -78,7 +78,7 @@ class Waits:
             owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
             query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
             self._execute(query, (event.worker, owner))
-            self._elements.tallies.add_worker(job_type, event.worker, self._elements.now)
+            self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
 
     def _release_job(self, event: e.JobReleased) -> None:
         self._set_job_state(event.key, "ready", 0)
@@ -148,7 +148,7 @@ class Waits:
         )
         elements.order.note_start(event.key)
         self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
-        elements.tallies.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
+        elements.aggregates.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
 
     def _end_wait(self, event: e.WaitEnded) -> None:
         if self._execute("DELETE FROM waits WHERE key = ?", (event.key,)).rowcount:
@@ -162,7 +162,7 @@ class Waits:
                 "AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = ?2 AND ended_at IS NULL)",
                 (elements.now, owner),
             )
-            elements.tallies.count(Change.RESOLVED, elements.definitions.find_step(step).process_id, elements.now)
+            elements.aggregates.count(Change.RESOLVED, elements.definitions.find_step(step).process_id, elements.now)
 
     # Messages ---------------------------------------------------------------------------------------------------------
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable, Sequence
 
-    from flowplane_engine.contract.protocol import Answer, Command
+    from flowplane_engine.contract.protocol import Command, Response
     from flowplane_engine.projection.follower import Follower
 
 # The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
@@ -56,7 +56,7 @@ class RepairRunner:
     """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
 
     def __init__(
-        self, database: sqlite3.Connection, follower: Follower, send: Callable[[Command], Awaitable[Answer]]
+        self, database: sqlite3.Connection, follower: Follower, send: Callable[[Command], Awaitable[Response]]
     ) -> None:
         database.executescript(_TABLES)
         self._database = database

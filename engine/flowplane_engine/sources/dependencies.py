@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.contract.protocol import Answer, Command, ViewSettings
+    from flowplane_engine.contract.protocol import Command, Response, ViewSettings
     from flowplane_engine.events.store import EventStore
     from flowplane_engine.projection.follower import Follower
 
 
-class Surroundings(NamedTuple):
+class Dependencies(NamedTuple):
     """The parts of the view that a source needs."""
 
     events: EventStore
     follower: Follower
     settings: ViewSettings
-    send_command: Callable[[Command], Awaitable[Answer]]
+    send_command: Callable[[Command], Awaitable[Response]]

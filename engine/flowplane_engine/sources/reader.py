@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.connectors.kafka.client import Partition
     from flowplane_engine.connectors.kafka.consumer import Fetched, Record
-    from flowplane_engine.sources.dependencies import Surroundings
+    from flowplane_engine.sources.dependencies import Dependencies
     from flowplane_engine.sources.source import Source
 
 logger = logging.getLogger(__name__)
@@ -65,7 +65,7 @@ class Reader(ABC):
 
     PAGE_RECORDS: ClassVar[int]
 
-    def __init__(self, source: Source, view: Surroundings) -> None:
+    def __init__(self, source: Source, view: Dependencies) -> None:
         self.source = source
         self.position = Position(view.events.database, source.id, view.follower.progress.now)
         self._view = view

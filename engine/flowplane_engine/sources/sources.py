@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.contract.protocol import SOURCES_FILE
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.settings.store import EntryFile
-from flowplane_engine.sources.dependencies import Surroundings
+from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.source import Source
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ class Sources:
         readers: by the ids of their sources.
     """
 
-    def __init__(self, view: Surroundings) -> None:
+    def __init__(self, view: Dependencies) -> None:
         self.readers: dict[str, Reader] = {}
         self._view = view
         self.file = EntryFile(Path(view.settings.data) / SOURCES_FILE, Source)

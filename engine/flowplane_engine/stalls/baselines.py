@@ -37,7 +37,7 @@ _KEPT_MS: Final = MINUTE
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class Baseline:
     """An element's past.
 
     Attributes:
@@ -72,15 +72,15 @@ class Pace:
         return f"Waiting {waited}, usually {typical}", explanation
 
 
-class Paces:
+class Baselines:
     """Keeps each element's pace for a minute, because reading weeks of it takes a while."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
-        self._known: dict[tuple[int, ...], Pace | None] = {}
+        self._known: dict[tuple[int, ...], Baseline | None] = {}
         self._since = 0
 
-    def find(self, place: Place, now: int) -> Pace | None:
+    def find(self, place: Place, now: int) -> Baseline | None:
         """Return an element's pace, or None if its past is too short."""
         if not 0 <= now - self._since < _KEPT_MS:
             self._known, self._since = {}, now
@@ -88,13 +88,15 @@ class Paces:
             self._known[place.steps] = self._read(place, now)
         return self._known[place.steps]
 
-    def _read(self, place: Place, now: int) -> Pace | None:
+    def _read(self, place: Place, now: int) -> Baseline | None:
         query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
-        return learn_pace(self._database.execute(query).fetchall(), now, is_done_by_people=role == "user_task")
+        return learn_baseline(self._database.execute(query).fetchall(), now, is_done_by_people=role == "user_task")
 
 
-def learn_pace(slots: Sequence[tuple[int, float, int, int]], now: int, *, is_done_by_people: bool) -> Pace | None:
+def learn_baseline(
+    slots: Sequence[tuple[int, float, int, int]], now: int, *, is_done_by_people: bool
+) -> Baseline | None:
     """Return the pace of some waits, or None if they are too few.
 
     Each slot has the waits of one minute or hour: their count, their logarithms' sum, the longest, and its end.
@@ -113,7 +115,7 @@ def learn_pace(slots: Sequence[tuple[int, float, int, int]], now: int, *, is_don
         find_limit(calendar.measure(since, until) if calendar else until - since for since, until in periods)
         for periods in (waits, standstills)
     )
-    return Pace(count, typical, longest, waits[-1][1], limit, standstill_limit, calendar)
+    return Baseline(count, typical, longest, waits[-1][1], limit, standstill_limit, calendar)
 
 
 def has_paused(calendar: Calendar, periods: list[tuple[int, int]]) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.stalls.baselines import Paces
+from flowplane_engine.stalls.baselines import Baselines
 from flowplane_engine.stalls.incidents import IncidentGroups
 from flowplane_engine.stalls.messages import find_unmatched_messages
 from flowplane_engine.stalls.rules import find_deadlocks, find_overdue_timers
@@ -36,7 +36,7 @@ class StallFinder:
         self._explain = explain
         self._database = database
         self._incidents = IncidentGroups(database)
-        self._paces = Paces(database)
+        self._baselines = Baselines(database)
         self._stalls: list[Stall] = []
         self._found_at = self._changes = -1
         self._rest_ms = 0.0
@@ -47,13 +47,13 @@ class StallFinder:
         lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
         if not 0 <= now - self._found_at < lifetime:
             started_at = time.process_time()
-            explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._paces)]
+            explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._baselines)]
             stalls = [
                 *self._incidents.find(),
                 *explained,
                 *find_unmatched_messages(database, now),
                 *find_deadlocks(database, now),
-                *find_long_waits(database, now, self._paces, explained),
+                *find_long_waits(database, now, self._baselines, explained),
             ]
             stalls = self._explain(stalls)
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-    from flowplane_engine.stalls.baselines import Pace, Paces
+    from flowplane_engine.stalls.baselines import Baseline, Baselines
     from flowplane_engine.stalls.stall import Place
 
 _CANDIDATES: Final = """
@@ -28,19 +28,23 @@ _ADVICE: Final = {
 }
 
 
-def find_long_waits(database: sqlite3.Connection, now: int, paces: Paces, explained: list[Stall]) -> Iterator[Stall]:
+def find_long_waits(
+    database: sqlite3.Connection, now: int, baselines: Baselines, explained: list[Stall]
+) -> Iterator[Stall]:
     """Yield a stall for each such element, unless another stall there gives the reason."""
     known = {stall.place for stall in explained}
     for process_id, element_id, role in database.execute(_CANDIDATES, (now - MIN_WAIT_MS,)).fetchall():
         place = find_place(database, process_id, element_id)
-        if place in known or (pace := paces.find(place, now)) is None:
+        if place in known or (baseline := baselines.find(place, now)) is None:
             continue
-        stands_still = role == "job" and _stands_still(database, now, place, pace)
-        cutoff = pace.find_cutoff(now, pace.standstill_limit if stands_still else pace.limit)
+        stands_still = role == "job" and _stands_still(database, now, place, baseline)
+        cutoff = baseline.find_cutoff(now, baseline.standstill_limit if stands_still else baseline.limit)
         tokens = Tokens("elements", "key", "waiting_since", _IS_LATE.format(steps=place.step_list), (cutoff,))
         count, since = tokens.summarize(database)
         if count:
-            summary, explanation = _explain(pace, count, now - since, now - pace.last_ended_at if stands_still else 0)
+            summary, explanation = _explain(
+                baseline, count, now - since, now - baseline.last_ended_at if stands_still else 0
+            )
             advice = _advise(database, tokens) or _ADVICE[role]
             yield Stall(Reason.LONG_WAIT, summary, explanation, advice, count, since, "", place, tokens)
 
@@ -59,20 +63,20 @@ def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
     return ""
 
 
-def _stands_still(database: sqlite3.Connection, now: int, place: Place, pace: Pace) -> bool:
+def _stands_still(database: sqlite3.Connection, now: int, place: Place, baseline: Baseline) -> bool:
     """Return whether a queue of jobs has stopped moving. Jobs that workers hold may take as long as any before."""
-    cutoff = pace.find_cutoff(now, pace.standstill_limit)
+    cutoff = baseline.find_cutoff(now, baseline.standstill_limit)
     # The pace may be a minute old.
     if database.execute(
         f"SELECT 1 FROM pace WHERE step IN {place.step_list} AND slot >= ?", (cutoff - MINUTE,)
     ).fetchone():
         return False
     queued = f"SELECT 1 FROM waits WHERE kind = 'job' AND state = 'ready' AND step IN {place.step_list} AND since < ?"
-    return pace.last_ended_at < cutoff and bool(database.execute(queued, (cutoff,)).fetchone())
+    return baseline.last_ended_at < cutoff and bool(database.execute(queued, (cutoff,)).fetchone())
 
 
-def _explain(pace: Pace, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
-    if standstill_ms and waited_ms <= pace.limit:
+def _explain(baseline: Baseline, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
+    if standstill_ms and waited_ms <= baseline.limit:
         summary, waited = f"No job completed for {describe_duration(standstill_ms)}", describe_duration(waited_ms)
         return summary, f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
-    return pace.explain(count, "token", waited_ms)
+    return baseline.explain(count, "token", waited_ms)

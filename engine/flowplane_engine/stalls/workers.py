@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-    from flowplane_engine.stalls.baselines import Paces
+    from flowplane_engine.stalls.baselines import Baselines
 
 # A new process is often deployed before its workers.
 _FIRST_WORKER_MS: Final = 15 * MINUTE
@@ -32,7 +32,7 @@ _IS_READY: Final = "kind = 'job' AND name = ? AND state = 'ready' AND step IN {s
 _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state = 'activated' AND due > ? LIMIT 1"
 
 
-def find_missing_workers(database: sqlite3.Connection, now: int, paces: Paces) -> Iterator[Stall]:
+def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Baselines) -> Iterator[Stall]:
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
     for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
         if now - since < MIN_WAIT_MS or database.execute(_IS_BUSY, (job_type, now)).fetchone():
@@ -42,8 +42,8 @@ def find_missing_workers(database: sqlite3.Connection, now: int, paces: Paces) -
         if periods and periods[-1][1] >= now - PRESENCE_MS:
             continue
         place = find_place(database, process_id, element_id)
-        pace = paces.find(place, now)
-        is_job_late = pace is not None and since < pace.find_cutoff(now, pace.limit)
+        baseline = baselines.find(place, now)
+        is_job_late = baseline is not None and since < baseline.find_cutoff(now, baseline.limit)
         if is_job_late or (_is_absence_unusual(periods, now) if periods else now - since > _FIRST_WORKER_MS):
             tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)

@@ -62,7 +62,7 @@ class Channel:
         """What the other end has not taken yet."""
         return 0 if self._writer.is_closing() else self._writer.transport.get_write_buffer_size()
 
-    async def ask(self, content: bytes) -> bytes:
+    async def request(self, content: bytes) -> bytes:
         """Return the other end's reply. Raises `ChannelClosed`."""
         if self.receiving.done():
             raise ChannelClosed

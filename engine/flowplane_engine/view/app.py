@@ -15,7 +15,7 @@ from flowplane_engine.projection.follower import Follower
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.settings.damaged_files import find_damaged_files
-from flowplane_engine.sources.dependencies import Surroundings
+from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.sources import Sources
 from flowplane_engine.stalls.finder import StallFinder
 from flowplane_engine.stalls.holds import Holds
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.contract.protocol import Answer, Command, Progress, ViewSettings
+    from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
     from flowplane_engine.stalls.stall import Stall
 
 
@@ -38,7 +38,7 @@ class View:
         database: sqlite3.Connection,
         progress: Progress,
         settings: ViewSettings,
-        send_command: Callable[[Command], Awaitable[Answer]],
+        send_command: Callable[[Command], Awaitable[Response]],
     ) -> None:
         """`send_command` runs the commands of repairs and sources."""
         self.database = database
@@ -51,10 +51,10 @@ class View:
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, send_command)
         self.exports = Exports(database, self.follower, settings)
-        self.sources = Sources(Surroundings(self.events, self.follower, settings, send_command))
+        self.sources = Sources(Dependencies(self.events, self.follower, settings, send_command))
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
         self.comparisons = Comparisons(settings)
-        self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unjudged)
+        self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unevaluated)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""

@@ -13,7 +13,7 @@ from urllib.parse import parse_qs, unquote
 import msgspec
 
 from flowplane_engine.alerts import routes as alerts
-from flowplane_engine.contract.protocol import EVENTS_ROUTE, Answer
+from flowplane_engine.contract.protocol import EVENTS_ROUTE, Response
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.events import routes as events
 from flowplane_engine.events.file import LaterFormat
@@ -33,7 +33,7 @@ from flowplane_engine.support.times import to_datetime
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.contract.protocol import Question
+    from flowplane_engine.contract.protocol import ClientRequest
     from flowplane_engine.contract.requests import Json
     from flowplane_engine.queries.request import Routes
     from flowplane_engine.view.app import View
@@ -63,11 +63,11 @@ _STEPS_BETWEEN_CHECKS: Final = 100_000
 _MAX_BYTES: Final = 6 * 1024 * 1024
 
 
-def answer(view: View, question: Question) -> Answer:
+def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client."""
     try:
-        route, name = _find_route(question.method, question.target.partition("?")[0])
-        request = _admit(view, question, name)
+        route, name = _find_route(call.method, call.target.partition("?")[0])
+        request = _admit(view, call, name)
         with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
             result = ROUTES[route](request)
         return _describe_result(view, result)
@@ -75,23 +75,23 @@ def answer(view: View, question: Question) -> Answer:
         return _describe_error(error)
 
 
-async def answer_events(view: View, question: Question) -> Answer:
+async def respond_to_events(view: View, call: ClientRequest) -> Response:
     """Answer a client that brings events, when they are on the disk."""
     try:
-        return _describe_result(view, await events.receive(_admit(view, question, ""), question))
+        return _describe_result(view, await events.receive(_admit(view, call, ""), call))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
 
-def _admit(view: View, question: Question, name: str) -> ViewRequest:
+def _admit(view: View, call: ClientRequest, name: str) -> ViewRequest:
     now = view.follower.as_of or view.follower.progress.now
-    parameters = parse_qs(question.target.partition("?")[2], keep_blank_values=True)
-    request = ViewRequest(name, parameters, question.body, question.scopes, view, now)
-    request.require(Scope.READ if question.method == "GET" else Scope.WRITE)
+    parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
+    request = ViewRequest(name, parameters, call.body, call.scopes, view, now)
+    request.require(Scope.READ if call.method == "GET" else Scope.WRITE)
     return request
 
 
-def _describe_result(view: View, result: Json) -> Answer:
+def _describe_result(view: View, result: Json) -> Response:
     follower = view.follower
     result["view"] = {
         "state": follower.state,
@@ -100,20 +100,20 @@ def _describe_result(view: View, result: Json) -> Answer:
     }
     if len(body := msgspec.json.encode(result)) > _MAX_BYTES:
         raise Refused("The answer would be too large. Ask for fewer items with limit.")
-    return Answer(HTTPStatus.OK, body)
+    return Response(HTTPStatus.OK, body)
 
 
-def _describe_error(error: Exception) -> Answer:
+def _describe_error(error: Exception) -> Response:
     if is_damage(error):
         raise error
     if isinstance(error, Refused):
-        return Answer(error.status, detail=str(error), title=error.title)
+        return Response(error.status, detail=str(error), title=error.title)
     if isinstance(error, LaterFormat):
         detail = "A later release has written this cluster's events. They are kept. Upgrade the cluster to use them."
-        return Answer(HTTPStatus.CONFLICT, detail=detail, title="INVALID_STATE")
+        return Response(HTTPStatus.CONFLICT, detail=detail, title="INVALID_STATE")
     logger.error("view_question_failed reason=%s", describe_failure(error))
     detail = "The view has failed unexpectedly. The engine is not affected."
-    return Answer(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
+    return Response(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
 
 
 def _find_route(method: str, path: str) -> tuple[str, str]:

@@ -10,7 +10,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract import protocol
-from flowplane_engine.contract.protocol import Answer, Command, Progress, Question, Sightings, Stored
+from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.exports.traces.export import find_tracing
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.aggregates import store_presence
@@ -19,7 +19,7 @@ from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import keep_within_disk
-from flowplane_engine.view.dispatch import answer, answer_events
+from flowplane_engine.view.dispatch import respond, respond_to_events
 
 if TYPE_CHECKING:
     import socket
@@ -71,27 +71,27 @@ class ViewProcess:
             case Progress():
                 positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
                 tracing = find_tracing(view.exports.list_all(), self._settings.cluster)
-                return protocol.encode(Stored(follower.state, positions, view.alerts.judge.attention, tracing))
-            case Sightings():
-                self._store_sightings(request, progress)
-                return protocol.encode(Answer(HTTPStatus.OK))
-            case Question() if request.brings_events:
-                return protocol.encode(await answer_events(view, request))
-            case Question():
+                return protocol.encode(Stored(follower.state, positions, view.alerts.evaluator.attention, tracing))
+            case Presence():
+                self._store_presence(request, progress)
+                return protocol.encode(Response(HTTPStatus.OK))
+            case ClientRequest() if request.brings_events:
+                return protocol.encode(await respond_to_events(view, request))
+            case ClientRequest():
                 if follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
                     with suppress(TimeoutError):
                         await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
                 if time.monotonic() > request.deadline:
-                    return protocol.encode(Answer(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
-                return protocol.encode(answer(view, request))
+                    return protocol.encode(Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
+                return protocol.encode(respond(view, request))
 
-    async def _send_command(self, command: Command) -> Answer:
-        return protocol.read_answer(await self._channel.ask(protocol.encode(command)))
+    async def _send_command(self, command: Command) -> Response:
+        return protocol.read_response(await self._channel.request(protocol.encode(command)))
 
-    def _store_sightings(self, sightings: Sightings, progress: Progress) -> None:
+    def _store_presence(self, presence: Presence, progress: Progress) -> None:
         if progress.spare_bytes >= MIN_SPARE_BYTES:
             with transaction(self._database):
-                for job_type, name in sightings.workers:
+                for job_type, name in presence.workers:
                     store_presence(self._database, job_type, name, progress.now, progress.now)
 
     async def _keep_up(self, view: View) -> None:

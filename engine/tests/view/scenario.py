@@ -3,13 +3,13 @@
 import json
 from urllib.parse import urlencode
 
-from flowplane_engine.contract.protocol import LogRange, Progress, Question, ViewSettings
+from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import open_database
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
-from flowplane_engine.view.dispatch import answer
+from flowplane_engine.view.dispatch import respond
 from tests.core.scenario import NOON, Scenario
 
 NO_FOLDER = ViewSettings("no/folder")
@@ -50,7 +50,7 @@ class ViewScenario(Scenario):
     def request(self, path, scopes=None, method="GET", body=None, **parameters):
         self.view.follower.progress.now, self.view.follower.as_of = self.now + self.lag_ms, self.now
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
-        return answer(self.view, Question(method, target, content, scopes))
+        return respond(self.view, ClientRequest(method, target, content, scopes))
 
     def ask(self, path, **parameters):
         response = self.request(path, **parameters)

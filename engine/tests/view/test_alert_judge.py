@@ -3,7 +3,7 @@
 from contextlib import closing
 
 import pytest
-from flowplane_engine.alerts.evaluator import Judge
+from flowplane_engine.alerts.evaluator import Evaluator
 from flowplane_engine.projection.database import clear_tables, open_database
 from flowplane_engine.stalls.finder import MAX_STALLS
 from flowplane_engine.stalls.stall import Reason, Stall, Tokens
@@ -25,15 +25,15 @@ class Watch:
         self.restart()
 
     def restart(self):
-        self.judge = Judge(self.database, 60)
+        self.evaluator = Evaluator(self.database, 60)
 
     def see(self, seconds, *stalls, is_complete=True):
         """Return what has changed while these stalls were found."""
         changes = []
         for _ in range(seconds // 15):
             self.seconds += 15
-            changed = self.judge.judge(stalls, self.seconds * 1000, self.seconds, is_complete=is_complete)
-            changes += [f"{it['state']} {it['stall']['reason']}" for it in map(self.judge.describe, changed)]
+            changed = self.evaluator.evaluate(stalls, self.seconds * 1000, self.seconds, is_complete=is_complete)
+            changes += [f"{it['state']} {it['stall']['reason']}" for it in map(self.evaluator.describe, changed)]
         return changes
 
 
@@ -47,29 +47,29 @@ def watch():
 
 def test_an_alert_opens_once_for_a_stall_that_lasts_and_closes_when_it_stays_away(watch):
     assert watch.see(60, INCIDENT) + watch.see(15) + watch.see(60, INCIDENT) == []
-    assert watch.judge.attention == 0
+    assert watch.evaluator.attention == 0
     assert watch.see(15, INCIDENT) == ["open incident"]
-    first = watch.judge.attention
-    assert len(watch.judge.describe(first)["stall"]["explanation"]) == 1000
+    first = watch.evaluator.attention
+    assert len(watch.evaluator.describe(first)["stall"]["explanation"]) == 1000
     assert watch.see(120) + watch.see(15, INCIDENT) + watch.see(120) == []
     assert watch.see(15) == ["closed incident"]
-    assert watch.judge.attention == 0
+    assert watch.evaluator.attention == 0
     assert watch.see(600, INCIDENT) == ["open incident"]
-    assert watch.judge.attention > first
+    assert watch.evaluator.attention > first
 
 
 def test_a_restart_keeps_alerts_and_gives_workers_time_to_reconnect(watch):
     watch.see(75, INCIDENT)
-    attention = watch.judge.attention
+    attention = watch.evaluator.attention
     watch.restart()
     assert watch.see(165, NO_WORKER) + watch.see(600, INCIDENT) == []
-    assert watch.judge.attention == attention
+    assert watch.evaluator.attention == attention
 
 
 def test_a_new_view_does_not_say_that_all_is_well_before_it_has_looked(watch):
     watch.restart()
     assert watch.see(180, INCIDENT) == []
-    assert watch.judge.attention is None
+    assert watch.evaluator.attention is None
     assert watch.see(15, INCIDENT) == ["open incident"]
 
 
@@ -113,6 +113,6 @@ def test_only_old_closed_alerts_are_deleted(watch):
     watch.see(75, INCIDENT, NO_WORKER)
     watch.see(135, INCIDENT)
     for days, count in ((29, 2), (31, 1)):
-        watch.judge.delete_old((watch.seconds + days * 86_400) * 1000)
+        watch.evaluator.delete_old((watch.seconds + days * 86_400) * 1000)
         assert watch.database.execute("SELECT count(*) FROM alerts").fetchone() == (count,)
-    assert list(watch.judge.list_open()) == [INCIDENT.id]
+    assert list(watch.evaluator.list_open()) == [INCIDENT.id]

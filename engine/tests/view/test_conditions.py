@@ -1,9 +1,9 @@
 """A condition is read as it is meant, or refused."""
 
 import pytest
-from flowplane_engine.contract.protocol import Question
+from flowplane_engine.contract.protocol import ClientRequest
 from flowplane_engine.queries.conditions import InvalidCondition, parse_condition
-from flowplane_engine.view.dispatch import answer
+from flowplane_engine.view.dispatch import respond
 from tests.bpmn.build import end, loop, process, service_task, start
 from tests.view.scenario import ViewScenario
 
@@ -107,7 +107,7 @@ def test_a_repair_takes_only_what_its_dry_run_has_shown():
 def test_a_repeated_member_is_refused():
     body = b'{"action": {"type": "cancel"}, "filter": {"variable": ["a != 1"], "variable": ["a != 2"]}}'
     view = ViewScenario(process(start(), end())).view
-    assert "more than once" in answer(view, Question("POST", "repairs", body, None)).detail
+    assert "more than once" in respond(view, ClientRequest("POST", "repairs", body, None)).detail
 
 
 def test_a_value_in_any_scope_is_excluded_and_a_condition_that_excludes_nothing_gets_a_warning():

@@ -2,7 +2,7 @@
 
 import pytest
 from benchmark.stall_cases import FAMILIES
-from benchmark.view.stalls import TUNING_SEEDS, judge
+from benchmark.view.stalls import TUNING_SEEDS, evaluate
 from flowplane_engine.stalls.own_lag import find_own_lag
 from flowplane_engine.support.times import HOUR, MINUTE
 from tests.bpmn.build import catch, end, message, process, service_task, start, timer, user_task
@@ -15,7 +15,7 @@ USER_TASKS = "io.camunda.zeebe:userTask"
 
 @pytest.mark.product
 def test_generated_cases_are_judged_right():
-    score = judge(range(TUNING_SEEDS.stop, TUNING_SEEDS.stop + 2 * len(FAMILIES)))
+    score = evaluate(range(TUNING_SEEDS.stop, TUNING_SEEDS.stop + 2 * len(FAMILIES)))
     assert min(score.precision, score.recall) >= 0.95, score
 
 

@@ -97,7 +97,7 @@ class KafkaClient:
         failures = []
         for server in list(self._servers):
             try:
-                return await self._connections.ask(server, request)
+                return await self._connections.request(server, request)
             except KafkaFailed as failure:
                 failures.append(failure)
                 self._servers.append(self._servers.pop(0))

@@ -77,7 +77,7 @@ class Connections:
         self._thread = ThreadPoolExecutor(1, "kafka")
         self._tls: ssl.SSLContext | None = None
 
-    async def ask(self, broker: Broker, request: object) -> Any:
+    async def request(self, broker: Broker, request: object) -> Any:
         """Return the response to one of aiokafka's requests. Raises `KafkaFailed`."""
         try:
             with _explaining(broker):

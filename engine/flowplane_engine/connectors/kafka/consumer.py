@@ -121,7 +121,7 @@ class Consumer(KafkaClient):
         """Return the offset at one end of each partition that has a leader."""
         offsets = {}
         for broker, edges in self._group_by_leader(dict.fromkeys(partitions, edge)).items():
-            response = await self._connections.ask(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))
+            response = await self._connections.request(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))
             for topic, answers in response.topics:
                 for number, code, _, offset in answers:
                     check_code(code, topic)
@@ -146,7 +146,7 @@ class Consumer(KafkaClient):
         wait_ms = _WAIT_MS if self._is_idle else 0
         request = FetchRequest(wait_ms, 1, max_bytes, READ_COMMITTED, _by_topic(shuffled, max_bytes))
         parts = []
-        for topic, answers in (await self._connections.ask(broker, request)).topics:
+        for topic, answers in (await self._connections.request(broker, request)).topics:
             for number, code, _, end, *others, content in answers:
                 # The other fields differ between versions of the protocol. The only list is of aborted transactions.
                 aborted = next((field for field in others if isinstance(field, list)), None)

@@ -102,7 +102,7 @@ class Producer(KafkaClient):
         leader, topics = self.leaders[partition], [(partition.topic, [(partition.number, batch)])]
         assert leader is not None
         request = ProduceRequest(None, _ALL_REPLICAS, TIMEOUT_SECONDS * 1000 // 2, topics)
-        match (await self._connections.ask(leader, request)).topics:
+        match (await self._connections.request(leader, request)).topics:
             case [(_, [(_, int(code), *_)])]:
                 return code
         raise KafkaFailed("Kafka has not confirmed the records.")

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.export import Dependencies
     from flowplane_engine.exports.journal import Feed
     from flowplane_engine.exports.transitions.transition import Transition
 
@@ -61,7 +61,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         """Return a webhook's secret."""
         return {"secret": self.secret} if self.secret else {}
 
-    def connect(self, view: Surroundings) -> tuple[Feed[Transition], Destination[Transition]]:
+    def connect(self, view: Dependencies) -> tuple[Feed[Transition], Destination[Transition]]:
         """Send transitions to the topic or the webhook."""
         from flowplane_engine.exports.transitions.feed import TransitionFeed  # noqa: PLC0415
 

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.export import Dependencies
     from flowplane_engine.exports.journal import Feed
     from flowplane_engine.exports.rows.records import Record
 
@@ -34,7 +34,7 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
         """Leave the credentials out."""
         return {"destination": self.destination.describe()}
 
-    def connect(self, view: Surroundings) -> tuple[Feed[Record], Destination[Record]]:
+    def connect(self, view: Dependencies) -> tuple[Feed[Record], Destination[Record]]:
         """Send rows to the server."""
         from flowplane_engine.exports.rows.records import RowFeed  # noqa: PLC0415
         from flowplane_engine.exports.search.server import SearchServer  # noqa: PLC0415

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Surroundings
+    from flowplane_engine.exports.export import Dependencies
     from flowplane_engine.exports.journal import Feed
     from flowplane_engine.exports.traces.spans import Span
 
@@ -41,7 +41,7 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
         """Leave the headers out."""
         return {"destination": self.destination.describe(), "sampling": self.sampling}
 
-    def connect(self, view: Surroundings) -> tuple[Feed[Span], Destination[Span]]:
+    def connect(self, view: Dependencies) -> tuple[Feed[Span], Destination[Span]]:
         """Send spans to the collector."""
         from flowplane_engine.exports.traces.collector import Collector  # noqa: PLC0415
         from flowplane_engine.exports.traces.feed import SpanFeed  # noqa: PLC0415

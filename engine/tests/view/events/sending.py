@@ -3,8 +3,8 @@
 import asyncio
 import json
 
-from flowplane_engine.contract.protocol import Question
-from flowplane_engine.view.dispatch import answer_events
+from flowplane_engine.contract.protocol import ClientRequest
+from flowplane_engine.view.dispatch import respond_to_events
 from tests.cluster.client import wait_until
 
 
@@ -34,10 +34,10 @@ def counts_of(result):
 
 
 def to_question(body, scopes=None, headers=()):
-    return Question("POST", "events", json.dumps(body).encode(), scopes, event_headers=headers)
+    return ClientRequest("POST", "events", json.dumps(body).encode(), scopes, event_headers=headers)
 
 
 def deliver(scenario, body, **options):
     """Return the answer of a scenario's view."""
     scenario.view.follower.progress.now = scenario.now
-    return asyncio.run(answer_events(scenario.view, to_question(body, **options)))
+    return asyncio.run(respond_to_events(scenario.view, to_question(body, **options)))

@@ -67,7 +67,7 @@ def test_simultaneous_requests_share_commits_and_get_their_own_counts(scenario):
     batches = [[event(1), event(2)], [event(2)], [{}], [event(it) for it in range(1000)], [event("last")]]
 
     async def send_all():
-        return await asyncio.gather(*(service.answer_events(scenario.view, to_question(it)) for it in batches))
+        return await asyncio.gather(*(service.respond_to_events(scenario.view, to_question(it)) for it in batches))
 
     answers = [counts_of(json.loads(it.body)) if it.body else it.status for it in asyncio.run(send_all())]
     assert answers == [(2, 0), (0, 1), 400, (998, 2), (1, 0)]

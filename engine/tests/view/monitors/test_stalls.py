@@ -101,8 +101,8 @@ def test_a_monitor_that_is_catching_up_reports_nothing_and_closes_no_alert(scena
     def watch():
         view = scenario.view
         for seconds in range(0, 600, 60):
-            view.alerts.judge.judge(view.find_stalls(scenario.now), scenario.now, seconds, is_complete=True)
-        return len(view.find_stalls(scenario.now)), len(view.alerts.judge.list_open())
+            view.alerts.evaluator.evaluate(view.find_stalls(scenario.now), scenario.now, seconds, is_complete=True)
+        return len(view.find_stalls(scenario.now)), len(view.alerts.evaluator.list_open())
 
     assert watch() == (1, 1)
     scenario.restart()

@@ -8,7 +8,7 @@ import pytest
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.connectors.kafka.consumer import Record
 from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.sources.dependencies import Surroundings
+from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.kinds import EventReader, MessageReader
 from flowplane_engine.sources.reader import Page
 from flowplane_engine.support.channel import ChannelClosed
@@ -46,7 +46,7 @@ def test_a_form_that_is_sent_again_creates_nothing(scenario, path, body):
 def test_an_event_is_received_at_its_arrival_although_the_node_is_idle(scenario, monkeypatch):
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = EventReader(source, Surroundings(view.events, view.follower, view.settings, None))
+    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None))
     later = time.monotonic() + 4
     monkeypatch.setattr(time, "monotonic", lambda: later)
 
@@ -62,7 +62,7 @@ def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
 
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = MessageReader(source, Surroundings(view.events, view.follower, view.settings, send_command))
+    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command))
     with pytest.raises(ChannelClosed):
         asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))
     assert reader.position.offsets == {}
