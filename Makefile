@@ -26,7 +26,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
-.PHONY: wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo
 .PHONY: testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
@@ -60,6 +60,11 @@ engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and
 wheel: setup ## Build Flowplane's wheel into dist/
 	@rm -f dist/flowplane-*.whl
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
+
+contract: setup-development ## Export the routes that the engine declares below /view/v1 to the control plane
+	@mkdir -p build
+	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
+	@mv build/contract.json provisioning/workflows/contract.json
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

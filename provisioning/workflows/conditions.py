@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 _MAX_LENGTH: Final = 70_000
 _CONDITION: Final = re.compile(r"([^=!<>~]++)(?:(==?|!=|<=|>=|<|>|~)\s*+([^=!<>~].*))?", re.DOTALL)
@@ -69,7 +69,7 @@ class VariableCondition(NamedTuple):
     value: str = ""
     types: tuple[str, ...] = ()
 
-    def describe(self) -> dict[str, object]:
+    def describe(self) -> Any:
         """Return the condition as JSON."""
         name = self.variable + self.members
         return {"name": name, "operator": self.operator, "value": self.value, "types": list(self.types)}

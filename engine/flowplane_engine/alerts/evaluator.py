@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.projection.database import count_rebuilds
-from flowplane_engine.queries.overview import describe_stall
 from flowplane_engine.stalls.finder import MAX_STALLS
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.times import DAY, to_datetime
@@ -15,6 +14,8 @@ from flowplane_engine.support.times import DAY, to_datetime
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Sequence
+
+    from flowplane_engine.alerts.schemas import Alert
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
 # These are known even if the view has no instances, such as on a full disk.
@@ -25,7 +26,7 @@ _MAX_TEXT_LENGTH: Final = 1000
 # As far back as the search for unmatched messages goes.
 _MESSAGES_MS: Final = 7 * DAY
 
-# The log does not have these, so a rebuild keeps them. The last four columns are from the stall's last sighting:
+# The log lacks these, so a rebuild keeps them. The last four columns are from when the stall was last seen:
 # `build` changes with each rebuild, and `token` is the one that has waited longest.
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS alerts (id INTEGER PRIMARY KEY, stall_id TEXT, opened_at INT, closed_at INT, stall BLOB,
@@ -68,7 +69,7 @@ class Evaluator:
         """Return the ids of the open alerts by those of their stalls, the oldest first."""
         return dict(self._database.execute("SELECT stall_id, id FROM alerts WHERE closed_at IS NULL ORDER BY id"))
 
-    def describe(self, alert: int) -> dict[str, Any]:
+    def describe(self, alert: int) -> Alert:
         """Return an alert as JSON, with its stall as it was last seen."""
         query = "SELECT opened_at, closed_at, stall FROM alerts WHERE id = ?"
         opened_at, closed_at, stall = self._database.execute(query, (alert,)).fetchone()
@@ -122,7 +123,7 @@ class Evaluator:
             token, _ = self._database.execute(held.select(f"{held.token}, min({held.since})"), held.values).fetchone()
         described = {
             name: value[:_MAX_TEXT_LENGTH] if isinstance(value, str) else value
-            for name, value in describe_stall(stall).items()
+            for name, value in stall.describe().items()
         }
         values = msgspec.json.encode(described), now, count_rebuilds(self._database), token, alert
         self._database.execute("UPDATE alerts SET stall = ?, seen_at = ?, build = ?, token = ? WHERE id = ?", values)
@@ -143,9 +144,9 @@ class Evaluator:
         return bool(database.execute("SELECT 1 FROM elements WHERE key = ? AND ended_at IS NULL", (token,)).fetchone())
 
 
-def _read_stall(content: bytes | None, since: int) -> dict[str, Any]:
+def _read_stall(content: bytes | None, since: int) -> Any:
     try:
         return msgspec.json.decode(content or b"", type=dict[str, Any])
     except (msgspec.MsgspecError, UnicodeError):
         texts = "This alert cannot be read", "Its stored description is damaged.", "Look at the current stalls."
-        return describe_stall(Stall(Reason.UNREADABLE_DATA, *texts, 0, since))
+        return Stall(Reason.UNREADABLE_DATA, *texts, 0, since).describe()

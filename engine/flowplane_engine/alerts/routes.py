@@ -3,24 +3,25 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Annotated, Final, Literal
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
+from flowplane_engine.alerts import schemas
 from flowplane_engine.alerts.deliveries import TEST
 from flowplane_engine.alerts.webhooks import LATER_REASONS, MAX_WEBHOOKS, Webhook
-from flowplane_engine.contract.requests import Input, Refused
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Page
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.queries.listing import Listing, Page
-from flowplane_engine.queries.request import not_found, writing
-from flowplane_engine.stalls.stall import Reason
+from flowplane_engine.queries.listing import Listing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    from flowplane_engine.alerts.alerts import Alerts
 
 _DELIVERY: Final = """
 SELECT id, webhook AS webhook_id, message_id, type, alert AS alert_id, state, created_at, attempts, attempted_at,
@@ -30,36 +31,30 @@ _COUNTS: Final = """
 SELECT count(*) FILTER (WHERE state = 'pending') AS pending_count,
     count(*) FILTER (WHERE state = 'failed') AS failed_count
 FROM deliveries WHERE webhook = ?"""
-_ProcessId = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 
 
-class _AlertFilter(Page, kw_only=True):
-    state: Literal["", "open", "closed"] = ""
+class _View(ReadSide, Protocol):
+    alerts: Alerts
 
 
-class _DeliveryFilter(Page, kw_only=True):
-    webhook: str = ""
-    state: Literal["", "pending", "succeeded", "failed"] = ""
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request]()
 
 
-class _NewWebhook(Input, kw_only=True):
-    url: Annotated[str, msgspec.Meta(max_length=2000)]
-    name: Annotated[str, msgspec.Meta(max_length=100)] = ""
-    reasons: list[Reason] = []
-    processes: Annotated[list[_ProcessId], msgspec.Meta(max_length=50)] = []
-
-
-def _list_alerts(request: ViewRequest) -> Json:
-    wanted, listing = request.read_query(_AlertFilter), Listing("alerts", ("id", "id"), is_descending=True)
-    listing.filter("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END = ?", wanted.state)
-    page = listing.read(request.database, wanted, "SELECT ? AS id")
-    return page | {"items": [request.view.alerts.evaluator.describe(item["id"]) for item in page["items"]]}
+@route("GET", "alerts")
+def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[schemas.Alert]:
+    """List alerts, the newest first."""
+    listing = Listing("alerts", ("id", "id"), is_descending=True)
+    listing.filter("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END = ?", query.state)
+    page = listing.read(request.database, query, "SELECT ? AS id")
+    return {**page, "items": [request.view.alerts.evaluator.describe(item["id"]) for item in page["items"]]}
 
 
 # Webhooks -------------------------------------------------------------------------------------------------------------
 
 
-def _describe_webhook(request: ViewRequest, webhook: Webhook) -> Json:
+def _describe_webhook(request: _Request, webhook: Webhook) -> schemas.Webhook:
+    pending_count, failed_count = request.database.execute(_COUNTS, (webhook.id,)).fetchone()
     return {
         "id": webhook.id,
         "name": webhook.name,
@@ -68,24 +63,31 @@ def _describe_webhook(request: ViewRequest, webhook: Webhook) -> Json:
         "reasons": webhook.all_reasons,
         "processes": webhook.processes,
         "created_at": to_datetime(webhook.created_at),
-        **read_rows(request.database, _COUNTS, (webhook.id,))[0],
+        "pending_count": pending_count,
+        "failed_count": failed_count,
     }
 
 
-def _find_webhook(request: ViewRequest) -> Webhook:
+def _find_webhook(request: _Request) -> Webhook:
     if (webhook := request.view.alerts.webhooks.get(request.name)) is None:
         raise not_found(f"The view has no webhook {request.name[:100]!r}.")
     return webhook
 
 
-def _list_webhooks(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "webhooks")
+def list_webhooks(request: _Request) -> schemas.Webhooks:
+    """List webhooks."""
     items = [_describe_webhook(request, webhook) for webhook in request.view.alerts.webhooks.values()]
     return {"items": items, "total": len(items)}
 
 
-def _create_webhook(request: ViewRequest) -> Json:
-    body, alerts = request.read_body(_NewWebhook), request.view.alerts
+@route("POST", "webhooks", proxy_status=HTTPStatus.CREATED)
+def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.CreatedWebhook:
+    """Create a webhook.
+
+    Only this response has the `secret`.
+    """
+    alerts = request.view.alerts
     try:
         target = check_url(body.url, request.view.settings.networks)
     except ValueError as error:
@@ -107,18 +109,22 @@ def _create_webhook(request: ViewRequest) -> Json:
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with writing("webhooks"):
         alerts.add_webhook(webhook)
-    return _describe_webhook(request, webhook) | {"secret": webhook.secret}
+    return {**_describe_webhook(request, webhook), "secret": webhook.secret}
 
 
-def _delete_webhook(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("DELETE", "webhooks/{webhook_id}")
+def delete_webhook(request: _Request) -> None:
+    """Delete a webhook with its deliveries."""
     with writing("webhooks"):
         request.view.alerts.delete_webhook(_find_webhook(request).id)
-    return {}
 
 
-def _test_webhook(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("POST", "webhooks/{webhook_id}/test")
+def test_webhook(request: _Request) -> schemas.Delivery:
+    """Send a test to a webhook.
+
+    Poll the delivery until its `state` is not `pending`.
+    """
     webhook = _find_webhook(request)
     # Tests must not push alerts out of the queue.
     query = "SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' AND type = ?"
@@ -132,41 +138,37 @@ def _test_webhook(request: ViewRequest) -> Json:
 # Deliveries -----------------------------------------------------------------------------------------------------------
 
 
-def _describe_delivery(request: ViewRequest, delivery: int) -> Json:
-    if not (found := read_rows(request.database, _DELIVERY, (delivery,))):
+def _describe_delivery(request: _Request, delivery: int) -> schemas.Delivery:
+    found: list[schemas.Delivery] = read_rows(request.database, _DELIVERY, (delivery,))
+    if not found:
         raise not_found(f"The view has no delivery {delivery}.")
     return found[0]
 
 
-def _list_deliveries(request: ViewRequest) -> Json:
-    wanted, listing = request.read_query(_DeliveryFilter), Listing("deliveries", ("id", "id"), is_descending=True)
-    listing.filter("webhook = ?", wanted.webhook)
-    listing.filter("state = ?", wanted.state)
-    return listing.read(request.database, wanted, _DELIVERY)
+@route("GET", "deliveries")
+def list_deliveries(request: _Request, query: schemas.DeliveryQuery) -> Page[schemas.Delivery]:
+    """List the deliveries to webhooks."""
+    listing = Listing("deliveries", ("id", "id"), is_descending=True)
+    listing.filter("webhook = ?", query.webhook)
+    listing.filter("state = ?", query.state)
+    return listing.read(request.database, query, _DELIVERY)
 
 
-def _get_delivery(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "deliveries/{delivery_id}")
+def get_delivery(request: _Request) -> schemas.DeliveryWithBody:
+    """Read a delivery with its message."""
     delivery = _describe_delivery(request, request.key)
     (body,) = request.database.execute("SELECT body FROM deliveries WHERE id = ?", (request.key,)).fetchone()
-    return delivery | {"body": msgspec.Raw(body)}
+    return {**delivery, "body": msgspec.Raw(body)}
 
 
-def _replay(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("POST", "deliveries/{delivery_id}/replay")
+def replay_delivery(request: _Request) -> schemas.Delivery:
+    """Send a delivery's message again.
+
+    The message keeps its `webhook-id`.
+    """
     _describe_delivery(request, request.key)
     with transaction(request.database):
         delivery = request.view.alerts.deliveries.replay(request.key)
     return _describe_delivery(request, delivery)
-
-
-ROUTES: Final[Routes] = {
-    "GET alerts": _list_alerts,
-    "GET webhooks": _list_webhooks,
-    "POST webhooks": _create_webhook,
-    "DELETE webhooks/{}": _delete_webhook,
-    "POST webhooks/{}/test": _test_webhook,
-    "GET deliveries": _list_deliveries,
-    "GET deliveries/{}": _get_delivery,
-    "POST deliveries/{}/replay": _replay,
-}

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
-from urllib.parse import parse_qs, unquote
+from typing import TYPE_CHECKING, Final
+from urllib.parse import parse_qs
 
 import msgspec
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET
 
-from flowplane_engine.contract.requests import Input, Json, Refused, Request, Scope
+from flowplane_engine.app import control_schemas as schemas
+from flowplane_engine.contract.requests import Refused, Request, Scope
+from flowplane_engine.contract.routes import Router, Since, match_path
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.gateway.controls import MAX_SAMPLES
@@ -19,8 +22,6 @@ from flowplane_engine.rest.service import describe_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.node.node import Node
@@ -29,118 +30,131 @@ if TYPE_CHECKING:
 PREFIX: Final = "/view/v1/"
 NO_STORE: Final = (("cache-control", "no-store"),)
 _PREVIEW_ID: Final = re.compile("[0-9]{1,18}(-[0-9]{1,18})*")
-_Megabytes: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 
 
-class _Limits(Input, kw_only=True):
-    instance_megabytes: _Megabytes | UnsetType | None = UNSET
-    chain_steps: Annotated[int, msgspec.Meta(ge=10_000, le=10**12)] | UnsetType | None = UNSET
-    message_megabytes: _Megabytes | UnsetType | None = UNSET
+@dataclass(frozen=True, slots=True)
+class _Request(Request):
+    node: Node
+    resources: ResourceMeter
+    handlers: Handlers
 
 
-class _Removal(Input, kw_only=True):
-    dry_run: bool = False
-    preview_id: str | UnsetType = UNSET
-
-
-class _Deletion(_Removal, kw_only=True):
-    name: Annotated[str, msgspec.Meta(min_length=1)]
-    correlation_key: str | UnsetType = UNSET
+route = Router[_Request](Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"))
 
 
 class ControlRoutes:
-    """Limits, pauses, and the removal of what fills a cluster."""
+    """Serves the routes below."""
 
     def __init__(self, node: Node, resources: ResourceMeter, handlers: Handlers) -> None:
-        self._node = node
-        self._resources = resources
-        self._handlers = handlers
-        self._routes: dict[str, dict[str, Callable[[Request], Awaitable[Json]]]] = {
-            "limits": {"GET": self._get_limits, "PATCH": self._set_limits},
-            "processes/([^/]+)/pause": {"POST": lambda request: self._pause(request, is_paused=True)},
-            "processes/([^/]+)/resume": {"POST": lambda request: self._pause(request, is_paused=False)},
-            "processes/([^/]+)/cancellation": {"POST": self._cancel_instances},
-            "messages/deletion": {"POST": self._delete_messages},
-        }
+        self._parts = node, resources, handlers
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
         """Accept a request if its path is one of these. Raises `HttpError`."""
         path, _, query = head.target.removeprefix(PREFIX).partition("?")
-        found = next(filter(None, (re.fullmatch(pattern, path.strip("/")) for pattern in self._routes)), None)
-        if found is None:
+        by_method, name = match_path(route.routes, path)
+        if not by_method:
             return None
-        method, handlers = "GET" if head.method == "HEAD" else head.method, self._routes[found.re.pattern]
-        if method not in handlers:
-            raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {', '.join(handlers)}.")
+        if (found := by_method.get("GET" if head.method == "HEAD" else head.method)) is None:
+            raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {', '.join(by_method)}.")
 
         async def respond(body: bytes) -> HttpResponse:
-            request = Request(unquote("".join(found.groups())), parse_qs(query, keep_blank_values=True), body, scopes)
+            request = _Request(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
             try:
-                request.require(Scope.READ if method == "GET" else Scope.WRITE)
-                result = await handlers[method](request)
+                result = await found.run(request)
             except Refused as error:
                 return HttpError(error.status, str(error), title=error.title).describe(head.target)
             except Exception as error:  # noqa: BLE001 - the client always gets a response
-                return describe_error(error, found.re.pattern).describe(head.target)
-            if method != "GET":
-                self._resources.forget()
+                return describe_error(error, found.path).describe(head.target)
+            if found.method != "GET":
+                request.resources.forget()
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
         return respond
 
-    async def _get_limits(self, request: Request) -> Json:
-        request.read_query(Input)
-        if not self._node.is_ready:
-            raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-        controls, resources = self._node.replicas[FIRST_PARTITION].state.controls, self._resources
-        limits = self._describe_limits(msgspec.structs.asdict(controls))
-        return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
 
-    async def _set_limits(self, request: Request) -> Json:
-        given = {name: value or 0 for name, value in msgspec.to_builtins(request.read_body(_Limits)).items()}
-        memory = self._node.capacity.full_bytes
-        for name in ("instance_megabytes", "message_megabytes"):
-            if memory and given.get(name, 0) * MEGABYTE > memory:
-                raise Refused(
-                    f"A node's memory is full at {memory // MEGABYTE:,} MB, so a limit of {given[name]:,} MB would "
-                    "protect nothing. Give the cluster a larger size first."
-                )
-        return self._describe_limits((await self._handlers["SetLimits"](NewLimits(given))).limits)
+@route("GET", "limits")
+async def get_engine_limits(request: _Request) -> schemas.LimitsWithUse:
+    """Read the engine's limits, and what uses its memory and disk."""
+    node, resources = request.node, request.resources
+    if not node.is_ready:
+        raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+    limits = _describe_limits(node, msgspec.structs.asdict(node.replicas[FIRST_PARTITION].state.controls))
+    return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
 
-    def _describe_limits(self, chosen: dict[str, int]) -> Json:
-        defaults = self._node.replicas[FIRST_PARTITION].partition.room.default_limits._asdict()
-        return {**{name: chosen[name] or None for name in defaults}, "defaults": defaults}
 
-    async def _pause(self, request: Request, *, is_paused: bool) -> Json:
-        request.read_body(Input)
-        await self._handlers["PauseProcess"](ProcessPause(request.name, is_paused))
-        return {"process_id": request.name, "is_paused": is_paused}
+@route("PATCH", "limits")
+async def set_engine_limits(request: _Request, body: schemas.EngineLimits) -> schemas.Limits:
+    """Change the engine's limits.
 
-    async def _cancel_instances(self, request: Request) -> Json:
-        return await self._remove("CancelInstances", request, request.read_body(_Removal), request.name, None)
+    They apply at once.
+    """
+    given = {name: value or 0 for name, value in msgspec.to_builtins(body).items()}
+    memory = request.node.capacity.full_bytes
+    for name in ("instance_megabytes", "message_megabytes"):
+        if memory and given.get(name, 0) * MEGABYTE > memory:
+            raise Refused(
+                f"A node's memory is full at {memory // MEGABYTE:,} MB, so a limit of {given[name]:,} MB would "
+                "protect nothing. Give the cluster a larger size first."
+            )
+    return _describe_limits(request.node, (await request.handlers["SetLimits"](NewLimits(given))).limits)
 
-    async def _delete_messages(self, request: Request) -> Json:
-        body = request.read_body(_Deletion)
-        correlation_key = None if body.correlation_key is UNSET else body.correlation_key
-        return await self._remove("DeleteMessages", request, body, body.name, correlation_key)
 
-    async def _remove(
-        self, call: str, request: Request, body: _Removal, name: str, correlation_key: str | None
-    ) -> Json:
-        """A preview's id is each partition's last key, so what has come since neither blocks a removal nor is hit."""
-        last_keys: dict[int, int | None] = dict.fromkeys(self._node.replicas)
-        if body.preview_id is not UNSET:
-            keys = body.preview_id.split("-") if _PREVIEW_ID.fullmatch(body.preview_id) else []
-            last_keys = {partition_of_key(key): key for key in map(int, keys)}
-            if last_keys.keys() != self._node.replicas.keys():
-                raise Refused("This preview_id is not from a dry run on this cluster. Nothing was changed.")
-        parts: list[Removed] = [
-            await self._handlers[call](Removal(partition, name, correlation_key, last_key, body.dry_run))
-            for partition, last_key in last_keys.items()
-        ]
-        samples = [sample for part in parts for sample in part.samples] if request.may(Scope.READ) else []
-        return {
-            "count": sum(part.count for part in parts),
-            "samples": samples[:MAX_SAMPLES],
-            "preview_id": "-".join(str(part.last_key) for part in parts),
-        }
+def _describe_limits(node: Node, chosen: dict[str, int]) -> schemas.Limits:
+    return {
+        "instance_megabytes": chosen["instance_megabytes"] or None,
+        "chain_steps": chosen["chain_steps"] or None,
+        "message_megabytes": chosen["message_megabytes"] or None,
+        "defaults": node.replicas[FIRST_PARTITION].partition.room.default_limits._asdict(),
+    }
+
+
+@route("POST", "processes/{process_id}/pause")
+async def pause_process(request: _Request) -> schemas.Pause:
+    """Pause a process."""
+    return await _pause(request, is_paused=True)
+
+
+@route("POST", "processes/{process_id}/resume")
+async def resume_process(request: _Request) -> schemas.Pause:
+    """Resume a paused process."""
+    return await _pause(request, is_paused=False)
+
+
+async def _pause(request: _Request, *, is_paused: bool) -> schemas.Pause:
+    await request.handlers["PauseProcess"](ProcessPause(request.name, is_paused))
+    return {"process_id": request.name, "is_paused": is_paused}
+
+
+@route("POST", "processes/{process_id}/cancellation")
+async def cancel_process_instances(request: _Request, body: schemas.Removal) -> schemas.Removed:
+    """Cancel all instances of a process."""
+    return await _remove("CancelInstances", request, body, request.name, None)
+
+
+@route("POST", "messages/deletion")
+async def delete_messages(request: _Request, body: schemas.MessageDeletion) -> schemas.Removed:
+    """Delete buffered messages by their name."""
+    correlation_key = None if body.correlation_key is UNSET else body.correlation_key
+    return await _remove("DeleteMessages", request, body, body.name, correlation_key)
+
+
+async def _remove(
+    call: str, request: _Request, body: schemas.Removal, name: str, correlation_key: str | None
+) -> schemas.Removed:
+    """A preview's id is each partition's last key, so what has come since neither blocks a removal nor is hit."""
+    last_keys: dict[int, int | None] = dict.fromkeys(request.node.replicas)
+    if body.preview_id is not UNSET:
+        keys = body.preview_id.split("-") if _PREVIEW_ID.fullmatch(body.preview_id) else []
+        last_keys = {partition_of_key(key): key for key in map(int, keys)}
+        if last_keys.keys() != request.node.replicas.keys():
+            raise Refused("This preview_id is not from a dry run on this cluster. Nothing was changed.")
+    parts: list[Removed] = [
+        await request.handlers[call](Removal(partition, name, correlation_key, last_key, body.dry_run))
+        for partition, last_key in last_keys.items()
+    ]
+    samples = [sample for part in parts for sample in part.samples] if request.may(Scope.READ) else []
+    return {
+        "count": sum(part.count for part in parts),
+        "samples": samples[:MAX_SAMPLES],
+        "preview_id": "-".join(str(part.last_key) for part in parts),
+    }

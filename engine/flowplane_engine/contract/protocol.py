@@ -1,4 +1,4 @@
-"""What a node and its view tell each other. Other releases pass these on, so tags stay and new fields have a default."""
+"""What a node and its view tell each other. Other releases pass these on: tags stay, and new fields have a default."""
 
 from __future__ import annotations
 

@@ -8,12 +8,12 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 from http import HTTPStatus
-from typing import Annotated, Any, TypeAlias, TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 
-Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
-Json: TypeAlias = dict[str, Any]
+from flowplane_engine.contract.types import Json
+
 _Input = TypeVar("_Input", bound=msgspec.Struct)
 _Body = TypeVar("_Body")
 
@@ -33,10 +33,6 @@ class Refused(Exception):
         super().__init__(detail)
         self.status = status
         self.title = title
-
-
-class Input(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
-    """Query parameters, or a body."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +80,6 @@ class Request:
 
     def read_body(self, kind: type[_Body]) -> _Body:
         """Return the JSON body. Raises `Refused`."""
-        self.read_query(Input)
         try:
             content = self.body.removeprefix(codecs.BOM_UTF8) or b"{}"
             body = msgspec.json.decode(content, type=kind, strict=False)

@@ -6,21 +6,27 @@ import re
 import sqlite3
 from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 from urllib.parse import unquote
 
 import msgspec
 
-from flowplane_engine.contract.requests import Input, Refused, Scope
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Input, Page
+from flowplane_engine.events import schemas
 from flowplane_engine.events.cloudevents import InvalidEvent, TooLarge, read_events
+from flowplane_engine.events.schemas import FIRST_EVENTS
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.queries.listing import MAX_TOTAL, Listing, Page
+from flowplane_engine.queries.listing import MAX_TOTAL, Listing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide
 
 if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import ClientRequest
-    from flowplane_engine.contract.requests import Json
+    from flowplane_engine.contract.types import Json
     from flowplane_engine.events.cloudevents import Event
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    from flowplane_engine.events.commits import GroupCommits
+    from flowplane_engine.events.store import EventStore
 
 # A page of large events ends early, so that it fits into an answer.
 _MAX_PAGE_BYTES: Final = 2 * 1024 * 1024
@@ -28,11 +34,13 @@ _EVENT: Final = "SELECT number, id, source, type, subject, time AS time_at, rece
 _TYPES: Final = f"SELECT source, type, count, last_at FROM event_types ORDER BY count DESC, 1, 2 LIMIT {MAX_TOTAL}"
 
 
-class _EventFilter(Page, kw_only=True):
-    type: str = ""
-    source: str = ""
-    subject: str = ""
-    id: str = ""
+class _View(ReadSide, Protocol):
+    events: EventStore
+    event_commits: GroupCommits
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](FIRST_EVENTS)
 
 
 class _Data(msgspec.Struct):
@@ -40,8 +48,9 @@ class _Data(msgspec.Struct):
     data_base64: str | None = None
 
 
-async def receive(request: ViewRequest, call: ClientRequest) -> Json:
+async def receive(request: _Request, call: ClientRequest) -> Json:
     """Store all events of a request or none, and count them once they are on the disk. Raises `Refused`."""
+    request.require(Scope.WRITE)
     request.read_query(Input)
     events = _read_request(call, request.view.follower.progress.now)
     if not request.view.events.has_room:
@@ -86,20 +95,22 @@ def _lack_space() -> Refused:
     return Refused(f"{detail} Send them again later, or enlarge the disk.", HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
 
 
-def _list_events(request: ViewRequest) -> Json:
-    wanted, store = request.read_query(_EventFilter), request.view.events
+@route("GET", "events", proxy_needs=Scope.READ_VARIABLES)
+def list_events(request: _Request, query: schemas.EventQuery) -> Page[schemas.Event]:
+    """List outside events, the newest first."""
+    store = request.view.events
     # A subject is usually a business key.
-    if wanted.subject:
+    if query.subject:
         request.require(Scope.READ_VARIABLES)
     if store.is_unused:
         return {"items": [], "next_cursor": None, "total": 0, "is_total_exact": True}
     listing = Listing("events", ("number", "number"), is_descending=True)
-    listing.filter("type = ?", wanted.type)
+    listing.filter("type = ?", query.type)
     # Without an id, the index would yield all of a source's events, in another order.
-    listing.filter("source = ?" if wanted.id else "+source = ?", wanted.source)
-    listing.filter("subject = ?", wanted.subject)
-    listing.filter("id = ?", wanted.id)
-    page = listing.read(store.database, wanted, _EVENT)
+    listing.filter("source = ?" if query.id else "+source = ?", query.source)
+    listing.filter("subject = ?", query.subject)
+    listing.filter("id = ?", query.id)
+    page = listing.read(store.database, query, _EVENT)
     for item in page["items"]:
         item["time"] = item.pop("time_at")
     if request.may(Scope.READ_VARIABLES):
@@ -110,7 +121,7 @@ def _list_events(request: ViewRequest) -> Json:
     return page
 
 
-def _add_data(database: sqlite3.Connection, page: Json) -> None:
+def _add_data(database: sqlite3.Connection, page: Page[Any]) -> None:
     size = 0
     for count, item in enumerate(page["items"], 1):
         (content,) = database.execute("SELECT content FROM events WHERE number = ?", (item["number"],)).fetchone()
@@ -122,10 +133,8 @@ def _add_data(database: sqlite3.Connection, page: Json) -> None:
             return
 
 
-def _list_types(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "event-types")
+def list_event_types(request: _Request) -> schemas.EventTypes:
+    """List the types of outside events."""
     store = request.view.events
     return {"items": [] if store.is_unused else read_rows(store.database, _TYPES)}
-
-
-ROUTES: Final[Routes] = {"GET events": _list_events, "GET event-types": _list_types}

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import secrets
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple
 
 import msgspec
+
+from flowplane_engine.contract.types import about
+from flowplane_engine.exports import schemas
 
 if TYPE_CHECKING:
     import sqlite3
@@ -29,16 +32,18 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
     """What goes where. A kind is a subclass with a tag, whose fields are those of its request.
 
     Attributes:
+        first_release: the first one that has this kind.
         max_count: how many of this kind a cluster may have.
         own_fields: those that the view sets, and a request must not have.
     """
 
+    first_release: ClassVar[str]
     max_count: ClassVar[int] = 1
     own_fields: ClassVar[tuple[str, ...]] = ("id", "created_at")
 
-    id: str = msgspec.field(default_factory=lambda: f"ex_{secrets.token_hex(8)}")
-    includes_variables: bool = False
-    created_at: int
+    id: Annotated[str, about(internal=True)] = msgspec.field(default_factory=lambda: f"ex_{secrets.token_hex(8)}")
+    includes_variables: Annotated[bool, about("Needs `variables:read`.")] = False
+    created_at: Annotated[int, about(internal=True)]
 
     def __repr__(self) -> str:
         return f"Export({self.id})"
@@ -62,11 +67,11 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
         raise NotImplementedError
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.ExportSettings:
         """Return the kind's own fields, as far as they may be shown."""
         raise NotImplementedError
 
-    def reveal(self) -> dict[str, Any]:
+    def reveal(self) -> schemas.ExportSecrets:
         """Return what only the response to its creation shows."""
         return {}
 

@@ -10,6 +10,7 @@ import time
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.exports import schemas
 from flowplane_engine.exports.destination import ExportFailed
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.clock import read_wall_ms
@@ -62,7 +63,7 @@ class Exporter:
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.ExportProgress:
         """Return the export's progress as JSON."""
         position, lag_ms = self._position, self._measure_lag()
         return {
@@ -73,7 +74,7 @@ class Exporter:
             "rejected_count": position.rejected_count,
             "lost_count": self._journal.count_lost(self.export.id),
             "error": position.error,
-            "error_at": position.error_at and to_datetime(position.error_at),
+            "error_at": to_datetime(position.error_at) if position.error_at else None,
         }
 
     def find_lag(self) -> Stall | None:

@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.requests import Input, Refused, Scope
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import Router, Since
+from flowplane_engine.exports import schemas
 from flowplane_engine.exports.kinds import KINDS
-from flowplane_engine.queries.request import not_found, writing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
     from flowplane_engine.exports.export import Export
     from flowplane_engine.exports.exporter import Exporter
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    from flowplane_engine.exports.exports import Exports
 
 
-def _describe(exporter: Exporter) -> Json:
+class _View(ReadSide, Protocol):
+    exports: Exports
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](Since("1.5.0", "has no exports"))
+
+
+def _describe(exporter: Exporter) -> schemas.Export:
     export = exporter.export
     return {
         "id": export.id,
@@ -31,13 +40,14 @@ def _describe(exporter: Exporter) -> Json:
     }
 
 
-def _list_exports(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "exports")
+def list_exports(request: _Request) -> schemas.Exports:
+    """List exports with their state and lag."""
     items = [_describe(exporter) for exporter in request.view.exports.exporters.values()]
     return {"items": items, "total": len(items)}
 
 
-def _read_export(request: ViewRequest) -> Export:
+def _read_export(request: _Request) -> Export:
     members = request.read_body(dict[str, Any])
     if (kind := KINDS.get(str(members.get("kind")))) is None:
         raise Refused(f"The body is not valid: `kind` must be one of {', '.join(KINDS)}.")
@@ -53,9 +63,13 @@ def _read_export(request: ViewRequest) -> Export:
         raise Refused(str(error)) from None
 
 
-def _create_export(request: ViewRequest) -> Json:
-    # Whoever names the destination can read there.
-    request.require(Scope.READ)
+# Whoever names the destination can read there.
+@route("POST", "exports", needs=Scope.READ, own_body=KINDS, proxy_status=HTTPStatus.CREATED)
+def create_export(request: _Request) -> schemas.CreatedExport:
+    """Export to a search server, a Kafka topic, a webhook or a collector of traces.
+
+    Only this response has a webhook's `secret`.
+    """
     export, exports = _read_export(request), request.view.exports
     if export.includes_variables:
         request.require(Scope.READ_VARIABLES)
@@ -68,20 +82,16 @@ def _create_export(request: ViewRequest) -> Json:
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with writing("exports"):
         exports.add(export)
-    return _describe(exports.exporters[export.id]) | export.reveal()
+    return {**_describe(exports.exporters[export.id]), **export.reveal()}
 
 
-def _delete_export(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("DELETE", "exports/{export_id}")
+def delete_export(request: _Request) -> None:
+    """Remove an export.
+
+    The destination keeps what it has.
+    """
     if request.name not in request.view.exports.exporters:
         raise not_found(f"The view has no export {request.name[:100]!r}.")
     with writing("exports"):
         request.view.exports.delete(request.name)
-    return {}
-
-
-ROUTES: Final[Routes] = {
-    "GET exports": _list_exports,
-    "POST exports": _create_export,
-    "DELETE exports/{}": _delete_export,
-}

@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.contract.requests import Input, Key, Scope
-from flowplane_engine.monitors.graph import read_totals
-from flowplane_engine.monitors.routes import describe_progress, find_tracker
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Page, PageQuery
+from flowplane_engine.events.schemas import FIRST_EVENTS
+from flowplane_engine.monitors import schemas
+from flowplane_engine.monitors.graph import describe_progress, read_totals
+from flowplane_engine.monitors.routes import MonitorRequest, find_tracker
 from flowplane_engine.monitors.tables import STEP_ORDER, split_numbers
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.queries.listing import Listing, Page
+from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import not_found
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
     from flowplane_engine.monitors.names import Names
     from flowplane_engine.monitors.tracker import Tracker
-    from flowplane_engine.queries.request import Routes, ViewRequest
     from flowplane_engine.stalls.stall import Stall
 
 # A page of long variants ends early, so that it fits into an answer.
@@ -38,31 +40,25 @@ FROM monitor_steps WHERE case_number = (SELECT number FROM monitor_cases WHERE m
 ORDER BY {STEP_ORDER}"""
 _STUCK: Final = "number IN (SELECT number FROM stuck_cases WHERE monitor = ? AND {})"
 
-
-class _CaseFilter(Page, kw_only=True):
-    key: str = ""
-    activity: str = ""
-    last_activity: str = ""
-    variant: Key | None = None
-    stuck: bool = False
-    stall: str = ""
-    has_returns: bool = False
+route = Router[MonitorRequest](FIRST_EVENTS)
 
 
-class _OneCase(Input, kw_only=True):
-    key: str
-
-
-def _list_variants(request: ViewRequest) -> Json:
-    page, tracker = request.read_query(Page), find_tracker(request)
+@route("GET", "monitors/{monitor_id}/variants")
+def list_variants(request: MonitorRequest, query: PageQuery) -> schemas.Variants:
+    """List a monitor's variants."""
+    tracker = find_tracker(request)
     listing = Listing("monitor_variants", ("count", "id"), is_descending=True)
     listing.require("monitor = ?", tracker.number)
-    variants = listing.read(tracker.database, page, _VARIANT)
+    variants = listing.read(tracker.database, query, _VARIANT)
     _name_activities(tracker.read_names(), variants)
-    return {**variants, "case_count": read_totals(tracker, request.now)["case_count"], **describe_progress(tracker)}
+    return {
+        **variants,
+        "case_count": read_totals(tracker, request.now)["case_count"],
+        "progress": describe_progress(tracker),
+    }
 
 
-def _name_activities(names: Names, page: Json) -> None:
+def _name_activities(names: Names, page: Page[Any]) -> None:
     size = 0
     for count, item in enumerate(page["items"], 1):
         item["activities"] = [_name(names, number) for number in split_numbers(item["activities"])]
@@ -72,15 +68,20 @@ def _name_activities(names: Names, page: Json) -> None:
             return
 
 
-def _list_cases(request: ViewRequest) -> Json:
-    request.require(Scope.READ_VARIABLES)
-    wanted, tracker = request.read_query(_CaseFilter), find_tracker(request)
+@route("GET", "monitors/{monitor_id}/cases", needs=Scope.READ_VARIABLES)
+def list_cases(request: MonitorRequest, query: schemas.CaseQuery) -> schemas.Cases:
+    """Search a monitor's cases."""
+    tracker = find_tracker(request)
     names, stalls = tracker.read_names(), tracker.find_stalls(request.now)
-    cases = _select(tracker, names, stalls, wanted).read(tracker.database, wanted, f"{_CASES} number = ?")
-    return {**cases, "items": [_describe_case(names, it) for it in cases["items"]], **describe_progress(tracker)}
+    cases = _select(tracker, names, stalls, query).read(tracker.database, query, f"{_CASES} number = ?")
+    return {
+        **cases,
+        "items": [_describe_case(names, it) for it in cases["items"]],
+        "progress": describe_progress(tracker),
+    }
 
 
-def _select(tracker: Tracker, names: Names, stalls: dict[int, Stall], wanted: _CaseFilter) -> Listing:
+def _select(tracker: Tracker, names: Names, stalls: dict[int, Stall], wanted: schemas.CaseQuery) -> Listing:
     listing = Listing("monitor_cases", ("last_at", "number"), is_descending=True)
     listing.require("monitor = ?", tracker.number)
     listing.filter("key = ?", wanted.key)
@@ -99,9 +100,10 @@ def _select(tracker: Tracker, names: Names, stalls: dict[int, Stall], wanted: _C
     return listing
 
 
-def _list_steps(request: ViewRequest) -> Json:
-    request.require(Scope.READ_VARIABLES)
-    key, tracker = request.read_query(_OneCase).key, find_tracker(request)
+@route("GET", "monitors/{monitor_id}/steps", needs=Scope.READ_VARIABLES)
+def list_steps(request: MonitorRequest, query: schemas.StepQuery) -> schemas.CaseSteps:
+    """List a case's steps."""
+    key, tracker = query.key, find_tracker(request)
     tracker.find_stalls(request.now)
     names, values = tracker.read_names(), (tracker.number, key)
     if not (found := read_rows(tracker.database, f"{_CASES} monitor = ? AND key = ?", values)):
@@ -110,19 +112,18 @@ def _list_steps(request: ViewRequest) -> Json:
     for step in steps:
         activity, system = names.activities[step["activity"]], names.systems[step["system"]]
         step.update(activity=activity._asdict(), system=system, time=to_datetime(step["time"]))
-    return {"case": _describe_case(names, found[0]), "items": steps, "total": len(steps), **describe_progress(tracker)}
+    return {
+        "case": _describe_case(names, found[0]),
+        "items": steps,
+        "total": len(steps),
+        "progress": describe_progress(tracker),
+    }
 
 
-def _describe_case(names: Names, row: Json) -> Json:
-    return {**row, "last_activity": _name(names, row["last_activity"])}
+def _describe_case(names: Names, row: Any) -> schemas.Case:
+    case: schemas.Case = row
+    return {**case, "last_activity": _name(names, row["last_activity"])}
 
 
-def _name(names: Names, number: int) -> Json:
+def _name(names: Names, number: int) -> schemas.NamedActivity:
     return {"id": names.activities[number].id, "name": names.activities[number].name}
-
-
-ROUTES: Final[Routes] = {
-    "GET monitors/{}/variants": _list_variants,
-    "GET monitors/{}/cases": _list_cases,
-    "GET monitors/{}/steps": _list_steps,
-}

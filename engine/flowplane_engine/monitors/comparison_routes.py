@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 import codecs
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
-from flowplane_engine.contract.requests import Input, Refused
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.events.schemas import FIRST_EVENTS
+from flowplane_engine.monitors.comparison import schemas
 from flowplane_engine.monitors.comparison.comparisons import StoredModel, is_installed
 from flowplane_engine.monitors.comparison.job import Cases, Variant
 from flowplane_engine.monitors.graph import read_totals
-from flowplane_engine.monitors.routes import find_tracker
+from flowplane_engine.monitors.routes import MonitorRequest, find_tracker
 from flowplane_engine.monitors.tables import split_numbers
 from flowplane_engine.queries.request import writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
     from flowplane_engine.monitors.tracker import Tracker
-    from flowplane_engine.queries.request import Routes, ViewRequest
 
 _MAX_MODEL_BYTES: Final = 1024 * 1024
 _VARIANTS: Final = "SELECT id, activities, count FROM monitor_variants WHERE monitor = ? ORDER BY 3 DESC, 1 LIMIT 500"
@@ -30,13 +29,15 @@ _NOT_INSTALLED: Final = (
     "--build-arg EXTRA=conformance, or install flowplane-engine[conformance]."
 )
 
-
-class _File(Input, kw_only=True):
-    content_base64: bytes
-    file_name: Annotated[str, msgspec.Meta(max_length=255)] | None = None
+route = Router[MonitorRequest](FIRST_EVENTS)
 
 
-def _put_model(request: ViewRequest) -> Json:
+@route("PUT", "monitors/{monitor_id}/model", own_body=schemas.MonitorModel)
+def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
+    """Store or replace a monitor's model.
+
+    The model is never deployed.
+    """
     from flowplane_engine.monitors.comparison.model import ModelError, read_model  # noqa: PLC0415
 
     monitor, file = find_tracker(request).monitor, _read_file(request)
@@ -53,41 +54,41 @@ def _put_model(request: ViewRequest) -> Json:
     return {"model": _describe(stored)}
 
 
-def _read_file(request: ViewRequest) -> _File:
-    request.read_query(Input)
+def _read_file(request: MonitorRequest) -> schemas.MonitorModel:
     is_json = request.body.removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{")
-    return request.read_body(_File) if is_json else _File(content_base64=request.body)
+    return request.read_body(schemas.MonitorModel) if is_json else schemas.MonitorModel(content_base64=request.body)
 
 
-def _delete_model(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("DELETE", "monitors/{monitor_id}/model")
+def delete_monitor_model(request: MonitorRequest) -> None:
+    """Remove a monitor's model."""
     monitor = find_tracker(request).monitor
     with writing("models"):
         request.view.comparisons.put(monitor.id, None)
-    return {}
 
 
-def _get_comparison(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "monitors/{monitor_id}/comparison")
+def get_comparison(request: MonitorRequest) -> schemas.Comparison:
+    """Compare a monitor with its model."""
     tracker, comparisons = find_tracker(request), request.view.comparisons
     if (comparison := comparisons.find(tracker.monitor.id)) is None:
-        return _answer("no_model", _NO_MODEL, None)
+        return _report("no_model", _NO_MODEL, None)
     if not is_installed():
-        return _answer("not_installed", _NOT_INSTALLED, comparison.model)
+        return _report("not_installed", _NOT_INSTALLED, comparison.model)
     is_current = comparisons.refresh(comparison, _read_cases(tracker, request.now), request.now)
     if comparison.outcome is None:
-        return _answer("computing", _COMPUTING, comparison.model)
+        return _report("computing", _COMPUTING, comparison.model)
     if comparison.outcome.result is None:
-        return _answer("failed", comparison.outcome.failure, comparison.model)
+        return _report("failed", comparison.outcome.failure, comparison.model)
     age = {"computed_at": to_datetime(comparison.computed_at), "is_current": is_current and tracker.is_caught_up}
-    return _answer("ready", None, comparison.model, age | comparison.outcome.result)
+    return _report("ready", None, comparison.model, age | comparison.outcome.result)
 
 
-def _answer(state: str, detail: str | None, model: StoredModel | None, result: Json | None = None) -> Json:
+def _report(state: str, detail: str | None, model: StoredModel | None, result: Any = None) -> schemas.Comparison:
     return {"state": state, "detail": detail, "model": _describe(model) if model else None, "result": result}
 
 
-def _describe(model: StoredModel) -> Json:
+def _describe(model: StoredModel) -> schemas.Model:
     return {
         "name": model.name,
         "file_name": model.file_name,
@@ -107,10 +108,3 @@ def _read_cases(tracker: Tracker, now: int) -> Cases:
         variants.append(Variant(str(variant_id), list(map(str, steps)), count, has_ended))
     named = {str(number): activity for number, activity in activities.items()}
     return Cases(named, variants, read_totals(tracker, now)["case_count"])
-
-
-ROUTES: Final[Routes] = {
-    "PUT monitors/{}/model": _put_model,
-    "DELETE monitors/{}/model": _delete_model,
-    "GET monitors/{}/comparison": _get_comparison,
-}

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Self, TypeAlias
 
 import msgspec
 
+from flowplane_engine.contract.types import about
 from flowplane_engine.events.keys import clean_path, split_path
 
 if TYPE_CHECKING:
@@ -25,15 +26,25 @@ _Texts: TypeAlias = Annotated[tuple[_Text, ...], msgspec.Meta(max_length=50)]
 class Definition(msgspec.Struct, frozen=True, kw_only=True):
     """What a user says about a monitor."""
 
-    id: _Text = ""
+    id: Annotated[
+        _Text, about("Lower-case letters, digits and hyphens. By default it is made from the name. It cannot change.")
+    ] = ""
     name: Annotated[str, msgspec.Meta(max_length=100)]
-    event_types: _Texts = ()
-    event_sources: _Texts = ()
-    event_key: _Text = "subject"
-    processes: _Texts = ()
-    variable_key: _Text = ""
-    end_activities: _Texts = ()
-    includes_own_events: bool = False
+    event_types: Annotated[
+        _Texts, about("Patterns, in which `*` is any text. Without types and sources, no outside event counts.")
+    ] = ()
+    event_sources: Annotated[_Texts, about("Patterns for the events' sources.")] = ()
+    event_key: Annotated[_Text, about("An attribute, or a path such as `data.order.id`. `subject` by default.")] = (
+        "subject"
+    )
+    processes: Annotated[_Texts, about("The ids of the engine's processes.")] = ()
+    variable_key: Annotated[
+        _Text, about("Needed with `processes`: a variable, or a path such as `order.id`.", blank=True)
+    ] = ""
+    end_activities: Annotated[
+        _Texts, about("The ids or names of the activities at which a case is complete. Learned by default.")
+    ] = ()
+    includes_own_events: Annotated[bool, about("Also take what this cluster exports.")] = False
 
     @property
     def takes_events(self) -> bool:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.projection.rows import read_rows
 
 if TYPE_CHECKING:
+    from flowplane_engine.monitors import schemas
     from flowplane_engine.monitors.names import Names
     from flowplane_engine.monitors.tracker import Tracker
 
@@ -41,13 +42,24 @@ _RETURNS: Final = f"""
 SELECT system, via, count, case_count FROM monitor_returns WHERE monitor = ? ORDER BY count DESC LIMIT {_MAX_RETURNS}"""
 
 
-def read_totals(tracker: Tracker, now: int) -> dict[str, Any]:
+def describe_progress(tracker: Tracker) -> schemas.MonitorProgress:
+    """Return whether a response is complete."""
+    return {"is_caught_up": tracker.is_caught_up, "pending_count": tracker.pending_count}
+
+
+def read_totals(tracker: Tracker, now: int) -> schemas.Totals:
     """Return how much a monitor has, and what it has left out."""
+    totals: schemas.Totals
     (totals,), (left_out,) = (read_rows(tracker.database, it, (tracker.number,)) for it in (_TOTALS, _LEFT_OUT))
-    return {**totals, "stuck_count": sum(it.count for it in tracker.find_stalls(now).values()), "left_out": left_out}
+    return {
+        **totals,
+        "stuck_count": sum(it.count for it in tracker.find_stalls(now).values()),
+        "left_out": left_out,
+        "progress": describe_progress(tracker),
+    }
 
 
-def read_graph(tracker: Tracker, now: int) -> dict[str, Any]:
+def read_graph(tracker: Tracker, now: int) -> schemas.Graph:
     """Return the activities, the edges between those that directly follow each other, and the returns."""
     database, number, names = tracker.database, tracker.number, tracker.read_names()
     rows = database.execute(_EDGES, (number,)).fetchall()
@@ -66,14 +78,16 @@ def read_graph(tracker: Tracker, now: int) -> dict[str, Any]:
     }
 
 
-def _list_activities(tracker: Tracker, names: Names, edges: list[tuple[int, ...]], now: int) -> list[dict[str, Any]]:
+def _list_activities(tracker: Tracker, names: Names, edges: list[tuple[int, ...]], now: int) -> list[schemas.Activity]:
     starts = {target: count for source, target, count, _ in edges if not source}
     continued, stalls = Counter[int](), tracker.find_stalls(now)
     for source, _, count, _ in edges:
         continued[source] += count
     return [
         {
-            **names.activities[number]._asdict(),
+            "id": names.activities[number].id,
+            "name": names.activities[number].name,
+            "kind": names.activities[number].kind,
             "system": names.systems[system],
             "count": count,
             "start_count": starts.get(number, 0),
@@ -87,7 +101,7 @@ def _list_activities(tracker: Tracker, names: Names, edges: list[tuple[int, ...]
 
 def _describe_edge(
     tracker: Tracker, names: Names, source: int, target: int, count: int, total_ms: int
-) -> dict[str, Any]:
+) -> schemas.GraphEdge:
     return {
         "source": names.activities[source].id,
         "target": names.activities[target].id,

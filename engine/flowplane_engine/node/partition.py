@@ -78,6 +78,7 @@ class CapacitySource(Protocol):
     """The node's disk and memory."""
 
     memory_limit_bytes: int
+    is_tight: bool
 
     @property
     def shortage(self) -> Shortage | None:

@@ -3,6 +3,17 @@
 from __future__ import annotations
 
 import ssl
+from typing import Annotated, TypeAlias
+
+import msgspec
+
+from flowplane_engine.contract.types import about
+
+Certificate: TypeAlias = Annotated[
+    str,
+    msgspec.Meta(max_length=20_000),
+    about("In PEM. It is trusted instead of the system's authorities.", blank=True),
+]
 
 
 def clean_certificate(text: str) -> str:

@@ -65,7 +65,7 @@ class Aggregates:
 
 
 def store_presence(database: sqlite3.Connection, job_type: str, name: str, since: int, until: int) -> None:
-    """Note that a worker was connected during this time. The log's times may be earlier than those of sightings."""
+    """Note that a worker was connected in this time. The log's times may be earlier than those that nodes report."""
     database.execute(
         "INSERT INTO workers VALUES (?, ?, ?) ON CONFLICT (job_type, name) DO UPDATE SET seen_at = max(seen_at, ?)",
         (job_type, name, until, until),

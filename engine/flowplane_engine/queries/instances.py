@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
-from flowplane_engine.contract.requests import Key, Scope
-from flowplane_engine.queries.listing import Listing, Page
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Page
+from flowplane_engine.queries import parameters, schemas
+from flowplane_engine.queries.listing import Listing
+from flowplane_engine.queries.request import ViewRequest
 from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import compile_condition
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    pass
 
 INSTANCE: Final = """
 SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,
@@ -27,25 +27,10 @@ _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
 
-
-class InstanceFilter(Page, kw_only=True):
-    """Which instances are asked for."""
-
-    state: Literal["", "active", "incident", "stuck", "ended", "completed", "canceled", "unknown"] = ""
-    process: str = ""
-    definition: Key | None = None
-    element: str = ""
-    stall: str = ""
-    variable: Annotated[list[str], msgspec.Meta(max_length=10)] = []
-    message: str = ""
-    key: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
-    incident: Annotated[list[Key], msgspec.Meta(max_length=1000)] = []
-    root: Key | None = None
-    started_after: datetime | None = None
-    started_before: datetime | None = None
+route = Router[ViewRequest]()
 
 
-def select_instances(request: ViewRequest, wanted: InstanceFilter) -> Listing:
+def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery) -> Listing:
     """Return the listing of the instances that match, the newest first. Raises `Refused`."""
     is_open = wanted.element or wanted.stall
     states = _STATES.get(wanted.state, (wanted.state,))
@@ -63,7 +48,7 @@ def select_instances(request: ViewRequest, wanted: InstanceFilter) -> Listing:
     return listing
 
 
-def select_incidents(request: ViewRequest, wanted: InstanceFilter) -> tuple[str, list[Any]] | None:
+def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> tuple[str, list[Any]] | None:
     """Return the condition on open incidents with its values, if the filter means only some of them."""
     conditions: list[str] = []
     values: list[Any] = []
@@ -79,7 +64,7 @@ def select_incidents(request: ViewRequest, wanted: InstanceFilter) -> tuple[str,
     return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
 
 
-def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[str, list[Any], str]]:
+def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> list[tuple[str, list[Any], str]]:
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
     subsets: list[tuple[str, list[Any], str]] = []
     if wanted.state == "incident":
@@ -104,13 +89,11 @@ def _list_subsets(request: ViewRequest, wanted: InstanceFilter) -> list[tuple[st
     return subsets
 
 
-def _list_instances(request: ViewRequest) -> Json:
-    wanted = request.read_query(InstanceFilter)
-    page = select_instances(request, wanted).read(request.database, wanted, INSTANCE)
+@route("GET", "instances")
+def list_instances(request: ViewRequest, query: parameters.InstanceQuery) -> Page[schemas.Instance]:
+    """Search instances."""
+    page: Page[schemas.Instance] = select_instances(request, query).read(request.database, query, INSTANCE)
     for item in page["items"]:
         is_active = item["state"] == "active"
         item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
     return page
-
-
-ROUTES: Final[Routes] = {"GET instances": _list_instances}

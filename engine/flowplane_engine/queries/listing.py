@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
-from flowplane_engine.contract.requests import Input, Refused
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.types import Page, PageQuery
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.support.times import to_ms
 
@@ -17,18 +16,9 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
-    from flowplane_engine.contract.requests import Json
 
 # Counting further would take longer than finding the page.
 MAX_TOTAL: Final = 1000
-
-
-class Page(Input, kw_only=True):
-    """Which part of a list is asked for."""
-
-    limit: Annotated[int, msgspec.Meta(ge=1, le=1000)] = 50
-    cursor: str = ""
-    order: Literal["asc", "desc"] | None = None
 
 
 @dataclass(slots=True)
@@ -62,7 +52,7 @@ class Listing:
             steps = "SELECT id FROM steps WHERE ? IN ('', process_id) AND ? IN ('', element_id)"
             self.require(f"{step} IN ({steps})", process_id, element_id)
 
-    def find(self, database: sqlite3.Connection, page: Page, limit: int) -> list[tuple[int, int]]:
+    def find(self, database: sqlite3.Connection, page: PageQuery, limit: int) -> list[tuple[int, int]]:
         """Return the positions of the rows after a page's cursor. The second number of each is unique."""
         is_descending = self.is_descending if page.order is None else page.order == "desc"
         columns, after, values = ", ".join(self.order), "1", self.values
@@ -81,7 +71,7 @@ class Listing:
             :limit
         ]
 
-    def read(self, database: sqlite3.Connection, page: Page, query: str) -> Json:
+    def read(self, database: sqlite3.Connection, page: PageQuery, query: str) -> Page[Any]:
         """Return a page. `query` gives the item for the unique number of a row."""
         found = self.find(database, page, page.limit + 1)
         total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)

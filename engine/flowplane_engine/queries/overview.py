@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.requests import Input
+from flowplane_engine.contract.routes import Router
 from flowplane_engine.projection.rows import convert
-from flowplane_engine.queries.processes import list_processes
-from flowplane_engine.stalls.stall import MIXED
+from flowplane_engine.queries import schemas
+from flowplane_engine.queries.processes import read_processes
+from flowplane_engine.queries.request import ViewRequest
 from flowplane_engine.support.times import MINUTE, to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
-    from flowplane_engine.stalls.stall import Stall
+    pass
 
 _MINUTES: Final = 60
 _FIRST_STALLS: Final = 8
@@ -21,40 +20,30 @@ _FIRST_PROCESSES: Final = 5
 _ACTIVITY: Final = """
 SELECT minute, sum(started), sum(started - ended), sum(raised - resolved) FROM activity WHERE minute >= ? GROUP BY 1"""
 
-
-def describe_stall(stall: Stall) -> Json:
-    """Return a stall as JSON."""
-    return {
-        "id": stall.id,
-        "reason": stall.reason,
-        "summary": stall.summary,
-        "explanation": stall.explanation,
-        "advice": stall.advice,
-        "subject": stall.subject,
-        "count": stall.count,
-        "is_mixed": stall.variant == MIXED,
-        "since_at": to_datetime(stall.since),
-        **{name: stall.place and getattr(stall.place, name) for name in _PLACE},
-    }
+route = Router[ViewRequest]()
 
 
-_PLACE: Final = ("process_id", "process_name", "element_id", "element_name")
+@route("GET", "stalls")
+def list_stalls(request: ViewRequest) -> schemas.Stalls:
+    """List what is stuck."""
+    return _read_stalls(request, None)
 
 
-def _list_stalls(request: ViewRequest, limit: int | None = None) -> Json:
-    request.read_query(Input)
+def _read_stalls(request: ViewRequest, limit: int | None) -> schemas.Stalls:
     stalls = request.view.find_stalls(request.now)
     return {
-        "items": [describe_stall(stall) for stall in stalls[:limit]],
+        "items": [stall.describe() for stall in stalls[:limit]],
         "total": len(stalls),
         "stuck_count": request.view.stalls.count_instances(request.now),
     }
 
 
-def _get_overview(request: ViewRequest) -> Json:
+@route("GET", "overview")
+def get_overview(request: ViewRequest) -> schemas.Overview:
+    """Read a cluster's figures and its first stalls."""
     database = request.database
-    stalls = _list_stalls(request, _FIRST_STALLS)
-    processes, process_count = list_processes(request, _FIRST_PROCESSES)
+    stalls = _read_stalls(request, _FIRST_STALLS)
+    processes, process_count = read_processes(request, _FIRST_PROCESSES)
     (open_count,) = database.execute("SELECT count(*) FROM instances WHERE state = 'active'").fetchone()
     (incident_count,) = database.execute("SELECT count(*) FROM incidents WHERE ended_at IS NULL").fetchone()
     (seen,) = database.execute("SELECT max(seen_at) FROM workers").fetchone()
@@ -68,7 +57,7 @@ def _get_overview(request: ViewRequest) -> Json:
     }
 
 
-def _read_minutes(request: ViewRequest, open_count: int, incident_count: int) -> Json:
+def _read_minutes(request: ViewRequest, open_count: int, incident_count: int) -> schemas.Minutes:
     """Return the last hour, ending with the current minute. The earlier counts follow from today's and the changes."""
     minutes = [request.now - request.now % MINUTE - back * MINUTE for back in range(_MINUTES)]
     changes = {minute: rest for minute, *rest in request.database.execute(_ACTIVITY, (minutes[-1],))}
@@ -79,14 +68,19 @@ def _read_minutes(request: ViewRequest, open_count: int, incident_count: int) ->
         opened.append(max(open_count, 0))
         incidents.append(max(incident_count, 0))
         open_count, incident_count = open_count - more_open, incident_count - more_incidents
-    series = {"started": started[::-1], "open": opened[::-1], "incidents": incidents[::-1]}
-    return {"first_at": to_datetime(minutes[-1]), **series}
+    return {
+        "first_at": to_datetime(minutes[-1]),
+        "started": started[::-1],
+        "open": opened[::-1],
+        "incidents": incidents[::-1],
+    }
 
 
-def _rebuild(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("POST", "rebuild")
+def rebuild_view(request: ViewRequest) -> schemas.Rebuild:
+    """Rebuild the view from the engine's log.
+
+    History from before the engine's older snapshot is lost.
+    """
     request.view.follower.rebuild()
     return {}
-
-
-ROUTES: Final[Routes] = {"GET overview": _get_overview, "GET stalls": _list_stalls, "POST rebuild": _rebuild}

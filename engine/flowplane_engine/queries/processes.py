@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.requests import Input, Key
+from flowplane_engine.contract.routes import Router
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.queries.request import not_found
+from flowplane_engine.queries import parameters, schemas
+from flowplane_engine.queries.request import ViewRequest, not_found
 from flowplane_engine.support.times import DAY, HOUR
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    pass
 
 _MAX_PROCESSES: Final = 1000
 _MAX_VERSIONS: Final = 200
@@ -34,16 +34,14 @@ _PACE: Final = """
 SELECT sum(log_sum) / sum(count) FROM steps s CROSS JOIN pace ON step = s.id
 WHERE s.process_id = ?1 AND s.element_id = ?1 AND slot >= ?2"""
 
-
-class _Version(Input, kw_only=True):
-    version: Key | None = None
+route = Router[ViewRequest]()
 
 
-def list_processes(request: ViewRequest, limit: int) -> tuple[list[Json], int]:
+def read_processes(request: ViewRequest, limit: int) -> tuple[list[schemas.Process], int]:
     """Return the processes that were active most recently, and the number of all."""
     database = request.database
     last_active = dict(database.execute("SELECT process_id, max(minute) FROM activity GROUP BY 1"))
-    everything = read_rows(database, _LATEST)
+    everything: list[schemas.Process] = read_rows(database, _LATEST)
     everything.sort(key=lambda it: (last_active.get(it["process_id"], 0), it["deployed_at"]), reverse=True)
     incidents = dict(database.execute(_INCIDENTS.format(group="process_id", condition="1")))
     started = _count_starts(request)
@@ -70,15 +68,18 @@ def _count_starts(request: ViewRequest) -> dict[str, list[int]]:
     return started
 
 
-def _list(request: ViewRequest) -> Json:
-    request.read_query(Input)
-    items, total = list_processes(request, _MAX_PROCESSES)
+@route("GET", "processes")
+def list_processes(request: ViewRequest) -> schemas.Processes:
+    """List processes."""
+    items, total = read_processes(request, _MAX_PROCESSES)
     return {"items": items, "total": total}
 
 
-def _get_process(request: ViewRequest) -> Json:
-    database, process_id, wanted = request.database, request.name, request.read_query(_Version).version
-    versions = read_rows(database, _VERSIONS, (process_id, wanted or 0))
+@route("GET", "processes/{process_id}")
+def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas.ProcessDetail:
+    """Read a process."""
+    database, process_id, wanted = request.database, request.name, query.version
+    versions: list[schemas.Version] = read_rows(database, _VERSIONS, (process_id, wanted or 0))
     if not versions or wanted not in (None, versions[0]["version"]):
         raise not_found(f"The view has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
     chosen, key = versions[0], int(versions[0]["definition_key"])
@@ -96,6 +97,3 @@ def _get_process(request: ViewRequest) -> Json:
         "elements": elements,
         "versions": sorted(versions, key=lambda it: it["version"], reverse=True),
     }
-
-
-ROUTES: Final[Routes] = {"GET processes": _list, "GET processes/{}": _get_process}

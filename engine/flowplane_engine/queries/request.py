@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Generic, Protocol, TypeAlias, TypeVar
 
-from flowplane_engine.contract.requests import Json, Refused, Request
+from flowplane_engine.contract.requests import Refused, Request
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-    from flowplane_engine.view.app import View
+    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.stalls.finder import StallFinder
+    from flowplane_engine.stalls.stall import Stall
 
 
 def not_found(detail: str) -> Refused:
@@ -32,11 +34,26 @@ def writing(things: str) -> Iterator[None]:
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE") from None
 
 
+class ReadSide(Protocol):
+    """What every route may use of the view. A feature's routes extend this by their own parts."""
+
+    database: sqlite3.Connection
+    settings: ViewSettings
+    follower: Follower
+    stalls: StallFinder
+
+    def find_stalls(self, now: int | None) -> list[Stall]:
+        """Return what is stuck, also outside of instances."""
+
+
+_View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
+
+
 @dataclass(frozen=True, slots=True)
-class ViewRequest(Request):
+class FeatureRequest(Request, Generic[_View_co]):
     """A request that the view answers. `now` is the time that it shows."""
 
-    view: View
+    view: _View_co
     now: int
 
     @property
@@ -45,5 +62,4 @@ class ViewRequest(Request):
         return self.view.database
 
 
-# By method and path, as in "GET instances/{}".
-Routes: TypeAlias = dict[str, Callable[[ViewRequest], Json]]
+ViewRequest: TypeAlias = FeatureRequest[ReadSide]

@@ -8,8 +8,8 @@ from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.stalls.holds import is_held
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
     from flowplane_engine.queries.request import ViewRequest
+    from flowplane_engine.queries.schemas import Token
 
 # The innermost open elements, those with an incident first. A scope counts if it has an incident of its own.
 _TOKENS: Final = """
@@ -29,7 +29,7 @@ _INCIDENTS: Final = (
 )
 
 
-def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list[Json]:
+def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list[Token]:
     """Return the first tokens of an instance, each with its waits, incidents, and the id of its stall."""
     database = request.database
     tokens = read_rows(database, _TOKENS, (instance_key, limit))

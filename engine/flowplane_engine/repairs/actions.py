@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import msgspec
 
 from flowplane_engine.contract.protocol import Command
-from flowplane_engine.contract.requests import Key
+from flowplane_engine.contract.types import Key, about
 from flowplane_engine.projection.elements import store_value
 
 if TYPE_CHECKING:
     import sqlite3
 
 _Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
-_Variables: TypeAlias = dict[str, msgspec.Raw]
+_Variables: TypeAlias = Annotated[dict[str, msgspec.Raw], about("For `set_variables`, and to set before a `retry`.")]
 _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
 
 
@@ -45,10 +45,12 @@ class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_on
 class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
     """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
 
-    element: str = ""
-    retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000)] = 1
+    element: Annotated[str, about("For `retry`: only the incidents at this element.")] = ""
+    retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about("For `retry`: 1 by default.")] = 1
     variables: _Variables = {}
-    incidents: frozenset[Key] | None = None
+    incidents: Annotated[
+        frozenset[Key] | None, about("For `retry`: only the incidents with these keys.", maxItems=1000)
+    ] = None
 
     def includes(self, incident: int) -> bool:
         """Return whether `incidents` allows this one."""
@@ -103,7 +105,9 @@ class SetVariables(Action, tag="set_variables", kw_only=True):
     """Sets variables of the instance, or of one of its open elements."""
 
     variables: Annotated[_Variables, msgspec.Meta(min_length=1)]
-    scope_key: Key | None = None
+    scope_key: Annotated[
+        Key | None, about("For `set_variables`: an open element of the instance. By default the instance itself.")
+    ] = None
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
@@ -126,8 +130,8 @@ class SetVariables(Action, tag="set_variables", kw_only=True):
 class Move(Action, tag="move", kw_only=True):
     """Moves all tokens from one element to another."""
 
-    source: _Id
-    target: _Id
+    source: Annotated[_Id, about("For `move`: the id of the element that the tokens leave.")]
+    target: Annotated[_Id, about("For `move`: the id of the element that they go to.")]
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
@@ -148,8 +152,8 @@ class Move(Action, tag="move", kw_only=True):
 class Migrate(Action, tag="migrate", kw_only=True):
     """Migrates the instance to another definition. `elements` maps the ids that differ there."""
 
-    definition_key: Key
-    elements: dict[_Id, _Id] = {}
+    definition_key: Annotated[Key, about("For `migrate`: the version to migrate to.")]
+    elements: Annotated[dict[_Id, _Id], about("For `migrate`: old id to new id, where they differ.")] = {}
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""

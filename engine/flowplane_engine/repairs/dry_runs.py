@@ -14,15 +14,18 @@ from flowplane_engine.stalls.stall import count_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.contract.requests import Json
     from flowplane_engine.queries.conditions import VariableCondition
     from flowplane_engine.queries.request import ViewRequest
+    from flowplane_engine.repairs.previews import Previews
+    from flowplane_engine.repairs.schemas import DryRun
 
 _SAMPLES: Final = 10
 _TOKENS: Final = 3
 
 
-def describe_preview(request: ViewRequest, instances: list[int], variable_filters: list[str]) -> Json:
+def describe_preview(
+    request: ViewRequest, previews: Previews, instances: list[int], variable_filters: list[str]
+) -> DryRun:
     """Return the answer to a dry run, and remember its instances."""
     conditions = [read_condition(text) for text in variable_filters]
     by_name = {it.variable + it.members: it for it in conditions}
@@ -40,7 +43,7 @@ def describe_preview(request: ViewRequest, instances: list[int], variable_filter
         "conditions": [it.describe() for it in conditions],
         "samples": samples,
         "warnings": [text for it in conditions for text in _warn(request, it, has_matches=bool(instances))],
-        "preview_id": request.view.previews.add(instances),
+        "preview_id": previews.add(instances),
     }
 
 

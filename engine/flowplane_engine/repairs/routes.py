@@ -4,24 +4,27 @@ from __future__ import annotations
 
 import codecs
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Annotated, Final, Literal
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.requests import Input, Key, Refused
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Page, PageQuery
 from flowplane_engine.projection.follower import ViewState
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.queries.instances import InstanceFilter, select_incidents, select_instances
-from flowplane_engine.queries.listing import Listing, Page
-from flowplane_engine.queries.request import not_found
+from flowplane_engine.queries.instances import select_incidents, select_instances
+from flowplane_engine.queries.listing import Listing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
+from flowplane_engine.repairs import schemas
 from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry
 from flowplane_engine.repairs.dry_runs import describe_preview
+from flowplane_engine.repairs.schemas import MAX_INSTANCES
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    from flowplane_engine.repairs.previews import Previews
+    from flowplane_engine.repairs.runner import RepairRunner
 
-MAX_INSTANCES: Final = 100_000
 _LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before")
 _COUNTS: Final = ", ".join(
     f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
@@ -40,26 +43,21 @@ SELECT instance AS instance_key, replace(state, 'sent', 'pending') AS state, mes
 FROM repair_items WHERE rowid = ?"""
 
 
-class _RepairFilter(InstanceFilter, kw_only=True):
-    limit: int = 0
+class _View(ReadSide, Protocol):
+    repairs: RepairRunner
+    previews: Previews
 
 
-class _NewRepair(Input, kw_only=True):
-    action: AnyAction
-    instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
-    filter: _RepairFilter | None = None
-    max_instances: Key = MAX_INSTANCES
-    preview_id: str | None = None
-    dry_run: bool = False
-    requested_by: Annotated[str, msgspec.Meta(max_length=300)] = ""
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request]()
 
 
-class _ItemFilter(Page, kw_only=True):
-    state: Literal["", "pending", "succeeded", "failed", "skipped"] = ""
+@route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED)
+def start_repair(request: _Request, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
+    """Repair one or many instances.
 
-
-def _start(request: ViewRequest) -> Json:
-    body = request.read_body(_NewRepair)
+    Poll the repair at `Location` until its `state` is not `running`.
+    """
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
     _check_lag(request.view.follower.state, body)
@@ -70,7 +68,7 @@ def _start(request: ViewRequest) -> Json:
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         instances = [key for key in instances if key in confirmed]
     if body.dry_run:
-        return describe_preview(request, instances, body.filter.variable if body.filter else [])
+        return describe_preview(request, request.view.previews, instances, body.filter.variable if body.filter else [])
     if not instances:
         raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
     if len(instances) > body.max_instances:
@@ -79,7 +77,7 @@ def _start(request: ViewRequest) -> Json:
     return _describe(request, request.view.repairs.add(_narrow(request, body, instances), instances, body.requested_by))
 
 
-def _check_lag(state: ViewState, body: _NewRepair) -> None:
+def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
     """A view that lags may be the victim of what is to be cancelled. It can select by what does not change."""
     if state is ViewState.CURRENT:
         return
@@ -87,7 +85,7 @@ def _check_lag(state: ViewState, body: _NewRepair) -> None:
     if isinstance(body.action, Cancel):
         if (wanted := body.filter) is None:
             return
-        lasting = _RepairFilter(**{name: getattr(wanted, name) for name in _LASTING_FILTERS})
+        lasting = schemas.InstanceFilter(**{name: getattr(wanted, name) for name in _LASTING_FILTERS})
         if state is ViewState.BEHIND and wanted in (lasting, msgspec.structs.replace(lasting, state="active")):
             return
         advice = "You can cancel instances by their keys, or all of a process, and pause that process."
@@ -95,7 +93,7 @@ def _check_lag(state: ViewState, body: _NewRepair) -> None:
     raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
-def _narrow(request: ViewRequest, body: _NewRepair, instances: list[int]) -> AnyAction:
+def _narrow(request: _Request, body: schemas.NewRepair, instances: list[int]) -> AnyAction:
     """Keep a retry to the incidents that its filter means, because their instances may have others too."""
     action = body.action
     if not (isinstance(action, Retry) and body.filter and (selected := select_incidents(request, body.filter))):
@@ -106,7 +104,7 @@ def _narrow(request: ViewRequest, body: _NewRepair, instances: list[int]) -> Any
     return msgspec.structs.replace(action, incidents=keys)
 
 
-def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
+def _select(request: _Request, wanted: schemas.InstanceFilter) -> list[int]:
     # Ignoring these would repair more instances than the caller means.
     if wanted.limit or wanted.cursor or wanted.order:
         raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
@@ -116,48 +114,46 @@ def _select(request: ViewRequest, wanted: _RepairFilter) -> list[int]:
         raise Refused(detail)
     listing = select_instances(request, wanted)
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
-    found = listing.find(request.database, Page(order="asc"), MAX_INSTANCES + 1)
+    found = listing.find(request.database, PageQuery(order="asc"), MAX_INSTANCES + 1)
     if len(found) > MAX_INSTANCES:
         raise Refused(f"More than {MAX_INSTANCES:,} instances match. Narrow the filter, such as by time.")
     return [key for _, key in found]
 
 
-def _describe(request: ViewRequest, repair: int) -> Json:
-    found = read_rows(request.database, _REPAIR, (repair,))
+def _describe(request: _Request, repair: int) -> schemas.Repair:
+    found: list[schemas.Repair] = read_rows(request.database, _REPAIR, (repair,))
     if not found:
         raise not_found(f"The view has no repair {repair}.")
     return found[0]
 
 
-def _list(request: ViewRequest) -> Json:
-    return Listing("repairs", ("id", "id"), is_descending=True).read(
-        request.database, request.read_query(Page), _REPAIR
-    )
+@route("GET", "repairs")
+def list_repairs(request: _Request, query: PageQuery) -> Page[schemas.Repair]:
+    """List repairs, the newest first."""
+    return Listing("repairs", ("id", "id"), is_descending=True).read(request.database, query, _REPAIR)
 
 
-def _get(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "repairs/{repair_id}")
+def get_repair(request: _Request) -> schemas.Repair:
+    """Read a repair's progress."""
     return _describe(request, request.key)
 
 
-def _list_items(request: ViewRequest) -> Json:
+@route("GET", "repairs/{repair_id}/instances")
+def list_outcomes(request: _Request, query: schemas.OutcomeQuery) -> Page[schemas.Outcome]:
+    """List a repair's instances."""
     _describe(request, request.key)
-    wanted, listing = request.read_query(_ItemFilter), Listing("repair_items", ("instance", "rowid"))
+    listing = Listing("repair_items", ("instance", "rowid"))
     listing.require("repair = ?", request.key)
-    listing.filter("replace(state, 'sent', 'pending') = ?", wanted.state)
-    return listing.read(request.database, wanted, _ITEM)
+    listing.filter("replace(state, 'sent', 'pending') = ?", query.state)
+    return listing.read(request.database, query, _ITEM)
 
 
-def _stop(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("POST", "repairs/{repair_id}/stop")
+def stop_repair(request: _Request) -> schemas.Repair:
+    """Stop a repair.
+
+    The repair skips the instances that it has not begun with.
+    """
     request.view.repairs.stop(request.key)
     return _describe(request, request.key)
-
-
-ROUTES: Final[Routes] = {
-    "POST repairs": _start,
-    "GET repairs": _list,
-    "GET repairs/{}": _get,
-    "GET repairs/{}/instances": _list_items,
-    "POST repairs/{}/stop": _stop,
-}

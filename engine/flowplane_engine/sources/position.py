@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.sources.losses import Loss, Skipping
+from flowplane_engine.sources.schemas import Skip
 
 if TYPE_CHECKING:
     import sqlite3
@@ -22,15 +23,6 @@ CREATE TABLE IF NOT EXISTS source_offsets (source TEXT, topic TEXT, partition IN
     PRIMARY KEY (source, topic, partition)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS source_tallies (source TEXT PRIMARY KEY, content BLOB);
 """
-
-
-class Skip(msgspec.Struct, frozen=True):
-    """A record that could not be used."""
-
-    topic: str
-    partition: int
-    offset: int
-    reason: str
 
 
 class Tally(msgspec.Struct):

@@ -7,12 +7,13 @@ import logging
 import sqlite3
 from abc import ABC, abstractmethod
 from contextlib import closing
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 import msgspec
 
 from flowplane_engine.connectors.kafka.consumer import Consumer, Edge
 from flowplane_engine.connectors.kafka.errors import KafkaFailed
+from flowplane_engine.sources import schemas
 from flowplane_engine.sources.losses import Loss, Skipping, find_losses
 from flowplane_engine.sources.position import Position
 from flowplane_engine.sources.records import NO_VALUE
@@ -77,7 +78,7 @@ class Reader(ABC):
     async def _take(self, page: Page) -> None:
         """Use the records, and advance the position."""
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.SourceProgress:
         """Return the source's progress as JSON."""
         tally, offsets = self.position.tally, self.position.offsets
         return {
@@ -91,7 +92,7 @@ class Reader(ABC):
             "skips": tally.skips,
             "warnings": [f"{stall.summary}. {stall.explanation}" for stall in self._find_losses()],
             "error": tally.error,
-            "error_at": tally.error_at and to_datetime(tally.error_at),
+            "error_at": to_datetime(tally.error_at) if tally.error_at else None,
         }
 
     def find_stalls(self) -> list[Stall]:

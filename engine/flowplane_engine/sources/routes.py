@@ -3,33 +3,34 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Protocol, TypeAlias
 
-from flowplane_engine.connectors.kafka.settings import KafkaSettings, clean_topic
-from flowplane_engine.contract.requests import Input, Refused, Scope
-from flowplane_engine.queries.request import not_found, writing
+from flowplane_engine.connectors.kafka.settings import clean_topic
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.events.schemas import FIRST_EVENTS
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.sources import schemas
 from flowplane_engine.sources.source import MessageRule, Source
 from flowplane_engine.sources.sources import MAX_SOURCES
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    from flowplane_engine.events.store import EventStore
     from flowplane_engine.sources.reader import Reader
-    from flowplane_engine.view.app import View
-
-_MAX_TOPICS: Final = 20
+    from flowplane_engine.sources.sources import Sources
 
 
-class _NewSource(Input, kw_only=True):
-    kind: Literal["events", "messages"]
-    kafka: KafkaSettings
-    topics: list[str] | str
-    start: Literal["earliest", "latest"] | None = None
-    message: MessageRule | None = None
+class _View(ReadSide, Protocol):
+    events: EventStore
+    sources: Sources
 
 
-def _describe(reader: Reader) -> Json:
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](FIRST_EVENTS)
+
+
+def _describe(reader: Reader) -> schemas.Source:
     source = reader.source
     return {
         "id": source.id,
@@ -46,12 +47,12 @@ def _describe(reader: Reader) -> Json:
 def _clean_topics(given: list[str] | str) -> tuple[str, ...]:
     names = (given if isinstance(given, str) else " ".join(given)).replace(",", " ").split()
     topics = tuple(dict.fromkeys(map(clean_topic, names)))
-    if not 0 < len(topics) <= _MAX_TOPICS:
-        raise ValueError(f"Give 1 to {_MAX_TOPICS} topics.")
+    if not 0 < len(topics) <= schemas.MAX_TOPICS:
+        raise ValueError(f"Give 1 to {schemas.MAX_TOPICS} topics.")
     return topics
 
 
-def _make_source(body: _NewSource, view: View) -> Source:
+def _make_source(body: schemas.NewSource, view: ReadSide) -> Source:
     publishes = body.kind == "messages"
     if body.message and not publishes:
         raise ValueError("Only a source of the kind messages takes a message.")
@@ -65,15 +66,20 @@ def _make_source(body: _NewSource, view: View) -> Source:
     )
 
 
-def _list_sources(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "sources")
+def list_sources(request: _Request) -> schemas.Sources:
+    """List sources with their state and lag."""
     items = [_describe(reader) for reader in request.view.sources.readers.values()]
     return {"items": items, "total": len(items)}
 
 
-def _create_source(request: ViewRequest) -> Json:
-    body, view = request.read_body(_NewSource), request.view
-    request.require(Scope.READ)
+@route("POST", "sources", needs=Scope.READ, proxy_status=HTTPStatus.CREATED)
+def create_source(request: _Request, body: schemas.NewSource) -> schemas.Source:
+    """Read events or messages from Kafka topics.
+
+    No response has the credentials.
+    """
+    view = request.view
     try:
         source = _make_source(body, view)
     except ValueError as error:
@@ -90,17 +96,13 @@ def _create_source(request: ViewRequest) -> Json:
         return _describe(view.sources.add(source))
 
 
-def _delete_source(request: ViewRequest) -> Json:
-    request.read_body(Input)
+@route("DELETE", "sources/{source_id}")
+def delete_source(request: _Request) -> None:
+    """Remove a source.
+
+    Its events and messages stay.
+    """
     if request.name not in request.view.sources.readers:
         raise not_found(f"The view has no source {request.name[:100]!r}.")
     with writing("sources"):
         request.view.sources.delete(request.name)
-    return {}
-
-
-ROUTES: Final[Routes] = {
-    "GET sources": _list_sources,
-    "POST sources": _create_source,
-    "DELETE sources/{}": _delete_source,
-}

@@ -7,7 +7,8 @@ from typing import Annotated, Final, Literal
 
 import msgspec
 
-from flowplane_engine.connectors.kafka.settings import KafkaSettings
+from flowplane_engine.connectors.kafka.settings import KafkaConnection
+from flowplane_engine.contract.types import about
 from flowplane_engine.events.keys import clean_path
 
 _Text = Annotated[str, msgspec.Meta(max_length=256)]
@@ -15,16 +16,16 @@ _WEEK_SECONDS: Final = 7 * 24 * 3600
 
 
 class MessageRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How a record becomes a message.
+    """How a record becomes a message."""
 
-    Attributes:
-        name: empty for the event's type.
-        correlation_key: "subject", "key" for the record's, a path such as "data.order.id", or empty for none.
-    """
-
-    name: _Text = ""
-    correlation_key: _Text = ""
-    time_to_live_seconds: Annotated[int, msgspec.Meta(ge=1, le=_WEEK_SECONDS)] = 600
+    name: Annotated[_Text, about("The event's type by default.", blank=True)] = ""
+    correlation_key: Annotated[
+        _Text,
+        about("`subject`, `key` for the record's, or a path such as `data.order.id`. None by default.", blank=True),
+    ] = ""
+    time_to_live_seconds: Annotated[
+        int, msgspec.Meta(ge=1, le=_WEEK_SECONDS), about("600 by default, and at most a week.")
+    ] = 600
 
     def clean(self) -> MessageRule:
         """Return the rule without what people add in typing. Raises `ValueError`."""
@@ -40,7 +41,7 @@ class Source(msgspec.Struct, frozen=True, kw_only=True):
     """With a `message` it publishes messages, and otherwise it stores events."""
 
     id: str = msgspec.field(default_factory=lambda: f"so_{secrets.token_hex(8)}")
-    kafka: KafkaSettings
+    kafka: KafkaConnection
     topics: tuple[str, ...]
     start: Literal["earliest", "latest"]
     message: MessageRule | None

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.stalls.baselines import Baselines
 from flowplane_engine.stalls.incidents import IncidentGroups
 from flowplane_engine.stalls.messages import find_unmatched_messages
-from flowplane_engine.stalls.rules import find_deadlocks, find_overdue_timers
+from flowplane_engine.stalls.rules import RULES
 from flowplane_engine.stalls.stall import Reason
 from flowplane_engine.stalls.waits import find_long_waits
 from flowplane_engine.stalls.workers import find_missing_workers
@@ -47,12 +47,12 @@ class StallFinder:
         lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
         if not 0 <= now - self._found_at < lifetime:
             started_at = time.process_time()
-            explained = [*find_overdue_timers(database, now), *find_missing_workers(database, now, self._baselines)]
+            explained = [stall for rule in RULES for stall in rule(database, now)]
+            explained += find_missing_workers(database, now, self._baselines)
             stalls = [
                 *self._incidents.find(),
                 *explained,
                 *find_unmatched_messages(database, now),
-                *find_deadlocks(database, now),
                 *find_long_waits(database, now, self._baselines, explained),
             ]
             stalls = self._explain(stalls)

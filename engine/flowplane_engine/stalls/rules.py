@@ -54,3 +54,7 @@ def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
             advice = "Move the token past the gateway, and correct the model: a branch before it ends elsewhere."
             summary = "A gateway waits in vain"
             yield Stall(Reason.LONG_WAIT, summary, explanation, advice, count, since, "", place, tokens)
+
+
+# A long wait that one of these explains is not reported again.
+RULES: Final = (find_overdue_timers, find_deadlocks)

@@ -5,7 +5,10 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from flowplane_engine.stalls import schemas
+from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
     import sqlite3
@@ -18,20 +21,27 @@ _OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
 
 
 class Reason(StrEnum):
-    """Why something is stuck, in the order of urgency."""
+    """Why something is stuck, in the order of urgency. People choose a webhook's reasons by their labels."""
 
-    SHORTAGE = "shortage"
-    LAGGING_VIEW = "lagging_view"
-    INCIDENT = "incident"
-    PAUSED_PROCESS = "paused_process"
-    OVERDUE_TIMER = "overdue_timer"
-    NO_WORKER = "no_worker"
-    UNMATCHED_MESSAGE = "unmatched_message"
-    LONG_WAIT = "long_wait"
-    WAITING_CASE = "waiting_case"
-    LAGGING_EXPORT = "lagging_export"
-    LAGGING_SOURCE = "lagging_source"
-    UNREADABLE_DATA = "unreadable_data"
+    label: str
+
+    def __new__(cls, value: str, label: str = "") -> Self:
+        reason = str.__new__(cls, value)
+        reason._value_, reason.label = value, label
+        return reason
+
+    SHORTAGE = "shortage", "A shortage of memory or disk"
+    LAGGING_VIEW = "lagging_view", "A view that lags"
+    INCIDENT = "incident", "Incidents"
+    PAUSED_PROCESS = "paused_process", "A process that is paused"
+    OVERDUE_TIMER = "overdue_timer", "Overdue timers"
+    NO_WORKER = "no_worker", "Jobs without a worker"
+    UNMATCHED_MESSAGE = "unmatched_message", "Messages that reach no instance"
+    LONG_WAIT = "long_wait", "Unusually long waits"
+    WAITING_CASE = "waiting_case", "Stuck cases of monitors"
+    LAGGING_EXPORT = "lagging_export", "An export that lags"
+    LAGGING_SOURCE = "lagging_source", "A Kafka source that lags, or loses or skips records"
+    UNREADABLE_DATA = "unreadable_data", "Stored data that cannot be read"
 
 
 class Place(NamedTuple):
@@ -104,6 +114,25 @@ class Stall:
         """The same for as long as this reason holds at this place."""
         place = (self.place.process_id, self.place.element_id) if self.place else ()
         return hashlib.sha256(repr((self.reason.value, self.subject + self.variant, place)).encode()).hexdigest()[:16]
+
+    def describe(self) -> schemas.Stall:
+        """Return it as JSON."""
+        place = self.place
+        return {
+            "id": self.id,
+            "reason": self.reason,
+            "summary": self.summary,
+            "explanation": self.explanation,
+            "advice": self.advice,
+            "subject": self.subject,
+            "count": self.count,
+            "is_mixed": self.variant == MIXED,
+            "since_at": to_datetime(self.since),
+            "process_id": place.process_id if place else None,
+            "process_name": place.process_name if place else None,
+            "element_id": place.element_id if place else None,
+            "element_name": place.element_name if place else None,
+        }
 
 
 def find_place(database: sqlite3.Connection, process_id: str, element_id: str) -> Place:

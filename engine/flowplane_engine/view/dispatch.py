@@ -1,4 +1,4 @@
-"""Finds a question's route, checks its scopes, limits its time, and says how old the answer is."""
+"""Finds a request's route, limits its time, and says how old the response is."""
 
 from __future__ import annotations
 
@@ -8,54 +8,31 @@ import time
 from contextlib import contextmanager
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
-from urllib.parse import parse_qs, unquote
+from urllib.parse import parse_qs
 
 import msgspec
 
-from flowplane_engine.alerts import routes as alerts
 from flowplane_engine.contract.protocol import EVENTS_ROUTE, Response
-from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Route, match_path
+from flowplane_engine.contract.types import Freshness
 from flowplane_engine.events import routes as events
 from flowplane_engine.events.file import LaterFormat
-from flowplane_engine.exports import routes as exports
-from flowplane_engine.monitors import case_routes as cases
-from flowplane_engine.monitors import routes as monitors
-from flowplane_engine.monitors.comparison import routes as comparison
 from flowplane_engine.projection.database import is_damage
-from flowplane_engine.queries import instance, instances, overview, processes, waits
-from flowplane_engine.queries.diagram import routes as diagram
-from flowplane_engine.queries.request import ViewRequest, not_found
-from flowplane_engine.repairs import routes as repairs
-from flowplane_engine.sources import routes as sources
+from flowplane_engine.queries.request import FeatureRequest, not_found
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.contract.protocol import ClientRequest
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes
+    from flowplane_engine.contract.types import Json
     from flowplane_engine.view.app import View
 
 logger = logging.getLogger(__name__)
 
-ROUTES: Final[Routes] = {
-    **overview.ROUTES,
-    **processes.ROUTES,
-    **diagram.ROUTES,
-    **instances.ROUTES,
-    **instance.ROUTES,
-    **waits.ROUTES,
-    **events.ROUTES,
-    **repairs.ROUTES,
-    **alerts.ROUTES,
-    **exports.ROUTES,
-    **monitors.ROUTES,
-    **cases.ROUTES,
-    **comparison.ROUTES,
-    **sources.ROUTES,
-}
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
 _STEPS_BETWEEN_CHECKS: Final = 100_000
@@ -67,9 +44,9 @@ def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client."""
     try:
         route, name = _find_route(call.method, call.target.partition("?")[0])
-        request = _admit(view, call, name)
+        request = _read_request(view, call, name)
         with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
-            result = ROUTES[route](request)
+            result = route.run(request) or {}
         return _describe_result(view, result)
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
@@ -78,27 +55,25 @@ def respond(view: View, call: ClientRequest) -> Response:
 async def respond_to_events(view: View, call: ClientRequest) -> Response:
     """Answer a client that brings events, when they are on the disk."""
     try:
-        return _describe_result(view, await events.receive(_admit(view, call, ""), call))
+        return _describe_result(view, await events.receive(_read_request(view, call, ""), call))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
 
-def _admit(view: View, call: ClientRequest, name: str) -> ViewRequest:
+def _read_request(view: View, call: ClientRequest, name: str) -> FeatureRequest[View]:
     now = view.follower.as_of or view.follower.progress.now
     parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
-    request = ViewRequest(name, parameters, call.body, call.scopes, view, now)
-    request.require(Scope.READ if call.method == "GET" else Scope.WRITE)
-    return request
+    return FeatureRequest(name, parameters, call.body, call.scopes, view, now)
 
 
 def _describe_result(view: View, result: Json) -> Response:
     follower = view.follower
-    result["view"] = {
+    freshness: Freshness = {
         "state": follower.state,
         "as_of": to_datetime(follower.as_of) if follower.as_of else None,
         "age_ms": max(follower.progress.now - follower.as_of, 0) if follower.as_of else None,
     }
-    if len(body := msgspec.json.encode(result)) > _MAX_BYTES:
+    if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
         raise Refused("The answer would be too large. Ask for fewer items with limit.")
     return Response(HTTPStatus.OK, body)
 
@@ -116,14 +91,14 @@ def _describe_error(error: Exception) -> Response:
     return Response(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
 
 
-def _find_route(method: str, path: str) -> tuple[str, str]:
-    first, *rest = path.strip("/").split("/")
-    pattern = "/".join([first, *(["{}", *rest[1:]] if rest else [])])
-    if f"{method} {pattern}" in ROUTES:
-        return f"{method} {pattern}", unquote(rest[0]) if rest else ""
-    if allowed := [route.split()[0] for route in (*ROUTES, EVENTS_ROUTE) if route.split()[1] == pattern]:
+def _find_route(method: str, path: str) -> tuple[Route[FeatureRequest[View]], str]:
+    by_method, name = match_path(ROUTES, path)
+    if method in by_method:
+        return by_method[method], name
+    if by_method:
+        allowed = [*by_method, *(["POST"] if f"POST {path.strip('/')}" == EVENTS_ROUTE else [])]
         raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED")
-    names = sorted({route.split()[1].split("/")[0] for route in ROUTES})
+    names = sorted({route.path.split("/")[0] for route in ROUTES})
     raise not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
 
 

@@ -1,18 +1,31 @@
 """Plays processes on the engine with a simulated clock, and asks a view of its events."""
 
 import json
+from types import NoneType, UnionType
 from urllib.parse import urlencode
 
+import msgspec
 from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
+from flowplane_engine.contract.routes import match_path
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import open_database
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond
+from flowplane_engine.view.routes import ROUTES
 from tests.core.scenario import NOON, Scenario
 
 NO_FOLDER = ViewSettings("no/folder")
+
+
+def check_type(route, content):
+    """Hold every test's response to the contract, because no type checker sees what a query selects."""
+    del content["view"]
+    kind = route.types["return"]
+    if isinstance(kind, UnionType):
+        kind = kind.__args__["samples" in content]
+    assert content == ({} if kind is NoneType else msgspec.to_builtins(msgspec.convert(content, kind)))
 
 
 class ViewScenario(Scenario):
@@ -50,7 +63,10 @@ class ViewScenario(Scenario):
     def request(self, path, scopes=None, method="GET", body=None, **parameters):
         self.view.follower.progress.now, self.view.follower.as_of = self.now + self.lag_ms, self.now
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
-        return respond(self.view, ClientRequest(method, target, content, scopes))
+        response = respond(self.view, ClientRequest(method, target, content, scopes))
+        if response.status == 200 and scopes is None:
+            check_type(match_path(ROUTES, path)[0][method], json.loads(response.body))
+        return response
 
     def ask(self, path, **parameters):
         response = self.request(path, **parameters)

@@ -8,7 +8,7 @@ import pytest
 from flowplane_engine.connectors.kafka import connections
 from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
-from flowplane_engine.connectors.kafka.settings import KafkaSettings
+from flowplane_engine.connectors.kafka.settings import KafkaConnection
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 
@@ -25,7 +25,7 @@ def patience(monkeypatch):
 
 def produce(topic, records=(RECORD,), networks=LOOPBACK, **settings):
     async def send():
-        with closing(Producer(KafkaSettings(**settings).clean(LOOPBACK), networks, topic)) as producer:
+        with closing(Producer(KafkaConnection(**settings).clean(LOOPBACK), networks, topic)) as producer:
             await producer.send(records)
 
     asyncio.run(send())
@@ -38,7 +38,7 @@ def with_sasl(kafka):
 
 def test_settings_are_taken_as_people_paste_them():
     servers = ' SASL_SSL://One.example.com:9093/, "two.example.com"\n[2606:4700::1]:443;two.example.com:9092 '
-    typed = KafkaSettings(bootstrap_servers=servers, sasl_mechanism=" scram_sha_512", username=" ann ", password="p")
+    typed = KafkaConnection(bootstrap_servers=servers, sasl_mechanism=" scram_sha_512", username=" ann ", password="p")
     assert typed.clean([]).describe() == {
         "bootstrap_servers": "one.example.com:9093,two.example.com:9092,[2606:4700::1]:443",
         "tls": True,
@@ -62,7 +62,7 @@ def test_settings_are_taken_as_people_paste_them():
 )
 def test_bad_settings_are_refused(settings, sentence):
     with pytest.raises(ValueError, match=sentence):
-        KafkaSettings(**{"bootstrap_servers": "kafka.example.com"} | settings).clean([])
+        KafkaConnection(**{"bootstrap_servers": "kafka.example.com"} | settings).clean([])
 
 
 @pytest.mark.parametrize("mechanism", ["", "scram-sha-256", "scram-sha-512"])

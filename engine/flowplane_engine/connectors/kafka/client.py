@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from flowplane_engine.connectors.kafka.connections import Broker
-    from flowplane_engine.connectors.kafka.settings import KafkaSettings
+    from flowplane_engine.connectors.kafka.settings import KafkaConnection
 
 _Value = TypeVar("_Value")
 
@@ -37,7 +37,7 @@ class KafkaClient:
         topic_ids: of the topics that exist, if the broker has ids.
     """
 
-    def __init__(self, settings: KafkaSettings, networks: Sequence[str], topics: Sequence[str]) -> None:
+    def __init__(self, settings: KafkaConnection, networks: Sequence[str], topics: Sequence[str]) -> None:
         """`networks` are allowed although they are not public."""
         self.leaders: dict[Partition, Broker | None] = {}
         self.topic_ids: dict[str, str] = {}

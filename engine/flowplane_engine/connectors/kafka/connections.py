@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import weakref
     from collections.abc import Iterator, Sequence
 
-    from flowplane_engine.connectors.kafka.settings import KafkaSettings
+    from flowplane_engine.connectors.kafka.settings import KafkaConnection
 
 Broker = tuple[str, int]
 
@@ -69,7 +69,7 @@ class _TlsForName:
 class Connections:
     """At most one to each broker, opened when it is needed. A broker is asked one thing at a time."""
 
-    def __init__(self, settings: KafkaSettings, networks: Sequence[str]) -> None:
+    def __init__(self, settings: KafkaConnection, networks: Sequence[str]) -> None:
         self._settings = settings
         self._networks = networks
         self._open: dict[Broker, _Connection] = {}

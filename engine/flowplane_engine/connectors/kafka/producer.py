@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.connectors.kafka.client import Partition
-    from flowplane_engine.connectors.kafka.settings import KafkaSettings
+    from flowplane_engine.connectors.kafka.settings import KafkaConnection
 
 _ALL_REPLICAS: Final = -1
 _TOO_LARGE: Final = (10, 18)
@@ -43,7 +43,7 @@ class OutgoingRecord(NamedTuple):
 class Producer(KafkaClient):
     """Records with the same key stay in order. Call `close` at the end."""
 
-    def __init__(self, settings: KafkaSettings, networks: Sequence[str], topic: str) -> None:
+    def __init__(self, settings: KafkaConnection, networks: Sequence[str], topic: str) -> None:
         super().__init__(settings, networks, [topic])
         self._identity: tuple[int, int] | None = None
         self._sequences: Counter[Partition] = Counter()

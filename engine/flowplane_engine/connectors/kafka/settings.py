@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Annotated, Final, Self
+from typing import TYPE_CHECKING, Annotated, Final, Self, TypedDict
 
 import msgspec
 
+from flowplane_engine.contract.types import about
 from flowplane_engine.outbound.addresses import UNENCRYPTED, is_allowed, parse_url
-from flowplane_engine.outbound.certificates import clean_certificate
+from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,25 +22,40 @@ _DEFAULT_PORT: Final = 9092
 _MAX_SERVERS: Final = 10
 
 
-class KafkaSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """`bootstrap_servers` are HOST:PORT, separated by commas. With a user, the mechanism is PLAIN by default."""
+class Kafka(TypedDict):
+    """A Kafka, without its credentials."""
 
-    bootstrap_servers: _Text
-    tls: bool = True
-    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
-    sasl_mechanism: _Text = ""
-    username: _Text = ""
-    password: _Text = ""
+    bootstrap_servers: str
+    tls: bool
+    sasl_mechanism: str | None
+
+
+class KafkaConnection(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """How a Kafka is reached. No response has the user name, the password or the certificate."""
+
+    bootstrap_servers: Annotated[_Text, about("`HOST:PORT`, separated by commas.")]
+    tls: Annotated[bool, about("True by default. False works only in the networks that an operator has allowed.")] = (
+        True
+    )
+    ca_certificate: Certificate = ""
+    sasl_mechanism: Annotated[
+        _Text,
+        about(
+            "`PLAIN`, the default with a user, `SCRAM-SHA-256` or `SCRAM-SHA-512`.", examples=_MECHANISMS, blank=True
+        ),
+    ] = ""
+    username: Annotated[_Text, about("For SASL.", blank=True)] = ""
+    password: Annotated[_Text, about("For SASL.", exact=True, blank=True)] = ""
 
     def __repr__(self) -> str:
-        return "KafkaSettings()"
+        return "KafkaConnection()"
 
     @property
     def servers(self) -> list[Target]:
         """The bootstrap servers. Raises `ValueError`."""
         return [_parse_server(text) for text in re.findall(r"""[^\s,;"']+""", self.bootstrap_servers)]
 
-    def describe(self) -> dict[str, object]:
+    def describe(self) -> Kafka:
         """Return what may be shown."""
         return {
             "bootstrap_servers": self.bootstrap_servers,

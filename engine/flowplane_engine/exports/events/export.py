@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+from typing import TYPE_CHECKING, Annotated, ClassVar
 
 import msgspec
 from msgspec.structs import replace
 
+from flowplane_engine.contract.types import about
 from flowplane_engine.events.origin import name_source
+from flowplane_engine.exports import schemas
 from flowplane_engine.exports.events.event_types import PREFIX, choose_types
 from flowplane_engine.exports.events.settings import EventsDestination
 from flowplane_engine.exports.export import Export
@@ -25,16 +27,17 @@ _Names = Annotated[tuple[Annotated[str, msgspec.Meta(max_length=1000)], ...], ms
 
 
 class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
-    """An empty filter lets all events pass. Only a webhook has a `secret`."""
+    """Sends CloudEvents, at least once and in order for each instance."""
 
+    first_release: ClassVar[str] = "1.6.0"
     max_count: ClassVar[int] = 5
     own_fields: ClassVar[tuple[str, ...]] = (*Export.own_fields, "secret")
 
     destination: EventsDestination
-    types: _Names = ()
-    processes: _Names = ()
-    includes_history: bool = False
-    secret: str = ""
+    types: Annotated[_Names, about("Such as `instance.completed` or `incident.*`. All by default.")] = ()
+    processes: Annotated[_Names, about("Their ids. All by default.")] = ()
+    includes_history: Annotated[bool, about("Begin with what the view already has.")] = False
+    secret: Annotated[str, about(internal=True)] = ""
 
     @property
     def since(self) -> int:
@@ -52,12 +55,16 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             secret=make_secret() if destination.url else "",
         )
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.ExportSettings:
         """Leave the credentials and the secret out."""
-        shown = {"types": self.types, "processes": self.processes, "includes_history": self.includes_history}
-        return {"destination": self.destination.describe(), **shown}
+        return {
+            "destination": self.destination.describe(),
+            "types": self.types,
+            "processes": self.processes,
+            "includes_history": self.includes_history,
+        }
 
-    def reveal(self) -> dict[str, Any]:
+    def reveal(self) -> schemas.ExportSecrets:
         """Return a webhook's secret."""
         return {"secret": self.secret} if self.secret else {}
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
-from flowplane_engine.connectors.kafka.settings import KafkaSettings, clean_topic
+from flowplane_engine.connectors.kafka.settings import KafkaConnection, clean_topic
+from flowplane_engine.contract.types import about
+from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import check_url, parse_url
-from flowplane_engine.outbound.certificates import clean_certificate
+from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,17 +19,20 @@ _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 
 
 class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Either a webhook's URL, perhaps with its certificate's authority, or a Kafka with a topic."""
+    """Give either a webhook's `url`, perhaps with a `ca_certificate`, or `kafka` and `topic`."""
 
-    url: _Text = ""
-    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
-    kafka: KafkaSettings | None = None
-    topic: _Text = ""
+    url: Annotated[
+        _Text,
+        about("HTTPS with a public address, or HTTP within the networks that an operator has allowed.", blank=True),
+    ] = ""
+    ca_certificate: Certificate = ""
+    kafka: KafkaConnection | None = None
+    topic: Annotated[_Text, about("Of that Kafka.", blank=True)] = ""
 
     def __repr__(self) -> str:
         return "EventsDestination()"
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.Destination:
         """Return what may be shown."""
         if self.kafka:
             return {"kafka": self.kafka.describe(), "topic": self.topic}

@@ -14,7 +14,7 @@ from flowplane_engine.exports.events.sender import Sender, TooLarge
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from flowplane_engine.connectors.kafka.settings import KafkaSettings
+    from flowplane_engine.connectors.kafka.settings import KafkaConnection
     from flowplane_engine.exports.events.encoding import Encoded
 
 _HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-8"),)
@@ -23,7 +23,7 @@ _HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-
 class TopicSender(Sender):
     """Each batch goes to one partition, so Kafka stores all of it or nothing."""
 
-    def __init__(self, source: str, settings: KafkaSettings, topic: str, networks: Sequence[str]) -> None:
+    def __init__(self, source: str, settings: KafkaConnection, topic: str, networks: Sequence[str]) -> None:
         super().__init__(source)
         self._producer = Producer(settings, networks, topic)
 

@@ -15,7 +15,7 @@ from flowplane_engine.outbound.https import HttpsClient, NoResponse
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.search.settings import SearchSettings
+    from flowplane_engine.exports.search.settings import SearchDestination
 
 _Answer = TypeVar("_Answer")
 _TIMEOUT_SECONDS: Final = 60.0
@@ -77,7 +77,7 @@ class SearchClient:
         indices: the pattern that matches the export's indices.
     """
 
-    def __init__(self, settings: SearchSettings, networks: Sequence[str]) -> None:
+    def __init__(self, settings: SearchDestination, networks: Sequence[str]) -> None:
         self.indices = f"{settings.index_prefix}.*"
         self._target = parse_url(settings.url)
         self._authorization = settings.authorization

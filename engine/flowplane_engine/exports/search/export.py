@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
+from flowplane_engine.exports import schemas
 from flowplane_engine.exports.export import Export
-from flowplane_engine.exports.search.settings import SearchSettings
+from flowplane_engine.exports.search.settings import SearchDestination
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
@@ -20,9 +21,11 @@ if TYPE_CHECKING:
 
 
 class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
-    """Keeps a document for each row."""
+    """Keeps a document for each instance, element, incident and variable in a search server."""
 
-    destination: SearchSettings
+    first_release: ClassVar[str] = "1.5.0"
+
+    destination: SearchDestination
 
     def clean(self, networks: Sequence[str]) -> SearchExport:
         """Raises `ValueError`."""
@@ -30,7 +33,7 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
         check_url(destination.url, networks)
         return replace(self, destination=destination)
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.ExportSettings:
         """Leave the credentials out."""
         return {"destination": self.destination.describe()}
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.exports.search.client import Hit
-    from flowplane_engine.exports.search.settings import SearchSettings
+    from flowplane_engine.exports.search.settings import SearchDestination
     from flowplane_engine.projection.follower import Follower
 
 _BULK: Final = "POST _bulk?filter_path=items.index.status,items.index.error.type"
@@ -62,7 +62,7 @@ class SearchServer(Destination[Record]):
     rejection = "The destination rejected records that do not fit its mapping. They were left out."
 
     def __init__(
-        self, settings: SearchSettings, view: ViewSettings, database: sqlite3.Connection, follower: Follower
+        self, settings: SearchDestination, view: ViewSettings, database: sqlite3.Connection, follower: Follower
     ) -> None:
         self._prefix = settings.index_prefix
         self._view = view

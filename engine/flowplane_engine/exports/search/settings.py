@@ -8,33 +8,37 @@ from typing import Annotated, Final
 
 import msgspec
 
+from flowplane_engine.contract.types import about
+from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.certificates import clean_certificate
+from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 # Without a dot, which ends it. So no prefix's pattern matches the indices of another.
 _PREFIX: Final = re.compile("[a-z0-9][a-z0-9_-]{0,99}")
 
 
-class SearchSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Either a user name with its password, or an API key."""
+class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """OpenSearch or Elasticsearch. Give either `username` and `password`, or `api_key`."""
 
-    url: _Text
-    username: _Text = ""
-    password: _Text = ""
-    api_key: _Text = ""
-    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
-    index_prefix: _Text = "flowplane"
+    url: Annotated[_Text, about("An HTTPS URL with a public address.")]
+    username: Annotated[_Text, about("For basic authentication.", blank=True)] = ""
+    password: Annotated[_Text, about("For basic authentication.", exact=True, blank=True)] = ""
+    api_key: Annotated[_Text, about("Encoded, or as `ID:KEY`.", blank=True)] = ""
+    ca_certificate: Certificate = ""
+    index_prefix: Annotated[_Text, about("`flowplane` by default. Each cluster needs its own.", maxLength=100)] = (
+        "flowplane"
+    )
 
     def __repr__(self) -> str:
-        return "SearchSettings()"
+        return "SearchDestination()"
 
     @property
     def authorization(self) -> str:
         """The value of the header Authorization."""
         return f"ApiKey {self.api_key}" if self.api_key else f"Basic {_encode(f'{self.username}:{self.password}')}"
 
-    def describe(self) -> dict[str, str]:
+    def describe(self) -> schemas.Destination:
         """Return what may be shown."""
         return {
             "origin": parse_url(self.url).origin,
@@ -42,10 +46,10 @@ class SearchSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
             "index_prefix": self.index_prefix,
         }
 
-    def clean(self) -> SearchSettings:
+    def clean(self) -> SearchDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
         api_key = re.sub(r"(?i)^apikey\s+", "", self.api_key.strip())
-        cleaned = SearchSettings(
+        cleaned = SearchDestination(
             url=self.url.strip().rstrip("/"),
             username=self.username.strip(),
             password=self.password,
@@ -62,14 +66,14 @@ def _encode(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def _check_names(settings: SearchSettings) -> None:
+def _check_names(settings: SearchDestination) -> None:
     if "?" in parse_url(settings.url).path:
         raise ValueError("The URL must be the server's address, without a query.")
     if not _PREFIX.fullmatch(settings.index_prefix):
         raise ValueError("The index prefix must have 1 to 100 letters, digits, - or _, and not begin with - or _.")
 
 
-def _check_credentials(settings: SearchSettings) -> None:
+def _check_credentials(settings: SearchDestination) -> None:
     if {bool(settings.username), bool(settings.password)} != {not settings.api_key}:
         raise ValueError("Give either a user name with its password, or an API key.")
     if ":" in settings.username:

@@ -18,7 +18,7 @@ from flowplane_engine.outbound.https import HttpsClient, NoResponse
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.traces.settings import CollectorSettings
+    from flowplane_engine.exports.traces.settings import TracesDestination
 
 _FORMATS: Final = {"otlp": otlp, "zipkin": zipkin}
 _TIMEOUT_SECONDS: Final = 30.0
@@ -32,7 +32,7 @@ _RETRIED: Final = frozenset(
 class Collector(Destination[Span]):
     """No sentence quotes a response, which may quote a span."""
 
-    def __init__(self, settings: CollectorSettings, networks: Sequence[str]) -> None:
+    def __init__(self, settings: TracesDestination, networks: Sequence[str]) -> None:
         self._format = _FORMATS[settings.format]
         self._service_name = settings.service_name
         self._target = parse_url(settings.url, allows_http=True)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, ClassVar
 
 from msgspec.structs import replace
 
 from flowplane_engine.contract.protocol import Tracing
+from flowplane_engine.contract.types import about
 from flowplane_engine.core.tracing import Tracer
+from flowplane_engine.exports import schemas
 from flowplane_engine.exports.export import Export
-from flowplane_engine.exports.traces.settings import CollectorSettings
+from flowplane_engine.exports.traces.settings import TracesDestination
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
@@ -22,10 +24,16 @@ if TYPE_CHECKING:
 
 
 class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
-    """`sampling` is the share of the instances that are traced, of those whose caller does not decide."""
+    """Sends each sampled instance as a trace."""
 
-    destination: CollectorSettings
-    sampling: float = 1.0
+    first_release: ClassVar[str] = "1.6.0"
+
+    destination: TracesDestination
+    includes_variables: Annotated[bool, about(internal=True)] = False
+    # It applies to the instances whose caller does not decide.
+    sampling: Annotated[
+        float, about("The share of the instances that are traced. 1 by default.", minimum=0, maximum=1)
+    ] = 1.0
 
     def clean(self, networks: Sequence[str]) -> TracesExport:
         """Raises `ValueError`."""
@@ -37,7 +45,7 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
         check_url(destination.url, networks, allows_http=True)
         return replace(self, destination=destination)
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.ExportSettings:
         """Leave the headers out."""
         return {"destination": self.destination.describe(), "sampling": self.sampling}
 

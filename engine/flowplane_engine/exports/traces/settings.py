@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 from urllib.parse import urlsplit
 
 import msgspec
 
+from flowplane_engine.contract.types import about
+from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.certificates import clean_certificate
+from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
@@ -18,29 +20,35 @@ _HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
 _OWN_HEADERS: Final = re.compile("host|connection|content-.*|transfer-encoding|te|upgrade|expect")
 
 
-class CollectorSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The values of `headers` are secret."""
+class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A collector of spans. A URL without a path gets the format's usual one."""
 
-    url: _Text
-    format: _Text = "otlp"
-    headers: Annotated[dict[_Text, _Text], msgspec.Meta(max_length=20)] = {}
-    ca_certificate: Annotated[str, msgspec.Meta(max_length=20_000)] = ""
-    service_name: Annotated[str, msgspec.Meta(max_length=200)] = _DEFAULT_SERVICE
+    url: Annotated[
+        _Text, about("HTTPS with a public address, or HTTP within the networks that an operator has allowed.")
+    ]
+    format: Annotated[_Text, about("`otlp`, the default, or `zipkin`.")] = "otlp"
+    headers: Annotated[
+        dict[_Text, _Text], msgspec.Meta(max_length=20), about("For each request. They are secret.")
+    ] = {}
+    ca_certificate: Certificate = ""
+    service_name: Annotated[str, msgspec.Meta(max_length=200), about("`flowplane-engine` by default.", blank=True)] = (
+        _DEFAULT_SERVICE
+    )
 
     def __repr__(self) -> str:
-        return "CollectorSettings()"
+        return "TracesDestination()"
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> schemas.Destination:
         """Return what may be shown."""
         origin = parse_url(self.url, allows_http=True).origin
         return {"origin": origin, "format": self.format, "service_name": self.service_name}
 
-    def clean(self) -> CollectorSettings:
+    def clean(self) -> TracesDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
         span_format = self.format.strip().lower()
         if span_format not in _DEFAULT_PATHS:
             raise ValueError(f"The format must be {' or '.join(_DEFAULT_PATHS)}.")
-        return CollectorSettings(
+        return TracesDestination(
             url=_complete_url(self.url.strip(), _DEFAULT_PATHS[span_format]),
             format=span_format,
             headers=dict(_clean_header(name, value) for name, value in self.headers.items()),

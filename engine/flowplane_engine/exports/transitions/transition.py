@@ -72,7 +72,7 @@ def _read_details(database: sqlite3.Connection, note: Note) -> dict[str, Any]:
         case "set":
             return {"name": note.name, "value": note.value}
         case "raised" | "resolved":
-            return read_rows(database, _INCIDENT, (note.key,))[0]
+            return dict(read_rows(database, _INCIDENT, (note.key,))[0])
         case _:
             if (end := database.execute(_END, (note.key,)).fetchone()) is None:
                 # The instance was shortened while its history was being copied.

@@ -6,20 +6,23 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.contract.requests import Input, Refused
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.queries import schemas
 from flowplane_engine.queries.diagram.automatic import lay_out
 from flowplane_engine.queries.diagram.drawn import read_layout
 from flowplane_engine.queries.diagram.parts import SCOPES, list_nodes
-from flowplane_engine.queries.request import not_found
+from flowplane_engine.queries.request import ViewRequest, not_found
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.requests import Json
-    from flowplane_engine.queries.request import Routes, ViewRequest
+    pass
 
 MAX_PARTS: Final = 2000
 
+route = Router[ViewRequest]()
 
-def draw(xml: bytes, process_id: str) -> Json:
+
+def draw(xml: bytes, process_id: str) -> schemas.Diagram:
     """Return a process's diagram. Raises `Refused` if it is too large."""
     root = document.parse_xml(xml)
     process = next(it for it in document.children(root, "process") if document.attribute(it, "id") == process_id)
@@ -38,12 +41,10 @@ def _check_size(count: int) -> None:
         raise Refused(detail, HTTPStatus.UNPROCESSABLE_ENTITY, "TOO_LARGE")
 
 
-def _get_diagram(request: ViewRequest) -> Json:
-    request.read_query(Input)
+@route("GET", "definitions/{definition_key}/diagram")
+def get_diagram(request: ViewRequest) -> schemas.Diagram:
+    """Read a version's diagram."""
     found = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (request.key,)).fetchone()
     if found is None:
         raise not_found(f"The view has no definition {request.key}.")
     return draw(*found)
-
-
-ROUTES: Final[Routes] = {"GET definitions/{}/diagram": _get_diagram}

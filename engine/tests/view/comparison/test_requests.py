@@ -4,7 +4,7 @@ import base64
 import json
 
 import pytest
-from flowplane_engine.monitors.comparison import routes as api
+from flowplane_engine.monitors import comparison_routes as api
 from tests.cluster.client import wait_until
 from tests.rest.client import result_of
 from tests.view.client import find_view, has_ended

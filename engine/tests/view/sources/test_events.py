@@ -13,7 +13,7 @@ from flowplane_engine.connectors.kafka import producer
 from flowplane_engine.connectors.kafka.batches import MAX_UNPACKED_BYTES
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.connectors.kafka.consumer import Record
-from flowplane_engine.connectors.kafka.settings import KafkaSettings
+from flowplane_engine.connectors.kafka.settings import KafkaConnection
 from flowplane_engine.sources.records import to_events
 from flowplane_engine.support.times import DAY
 from tests.cluster.client import wait_until
@@ -102,7 +102,7 @@ def test_a_batch_that_cannot_be_unpacked_is_skipped(client, kafka, monkeypatch):
         return batch[:17] + calc_crc32c(checked).to_bytes(4) + checked
 
     async def send(topic):
-        settings = KafkaSettings(bootstrap_servers=kafka.address, tls=False)
+        settings = KafkaConnection(bootstrap_servers=kafka.address, tls=False)
         with closing(producer.Producer(settings, ["127.0.0.1/32"], topic)) as sender:
             await sender.send([producer.OutgoingRecord(b"", event(0, "spoilt"), [("name", b"")])] * 2)
 

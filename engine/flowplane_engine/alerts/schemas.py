@@ -1,0 +1,94 @@
+"""The requests and responses about alerts, webhooks and deliveries."""
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Annotated, Literal, TypeAlias, TypedDict
+
+import msgspec
+
+from flowplane_engine.contract.types import Input, Opaque, PageQuery, about
+from flowplane_engine.stalls.schemas import Stall
+from flowplane_engine.stalls.stall import Reason
+
+_ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+
+
+class AlertQuery(PageQuery, kw_only=True):
+    """Filters for alerts."""
+
+    state: Literal["", "open", "closed"] = ""
+
+
+class DeliveryQuery(PageQuery, kw_only=True):
+    """Filters for deliveries."""
+
+    webhook: Annotated[str, about("A webhook's id.")] = ""
+    state: Literal["", "pending", "succeeded", "failed"] = ""
+
+
+class NewWebhook(Input, kw_only=True):
+    """Where alerts go. An alert must pass both filters, and an empty one lets all pass."""
+
+    url: Annotated[str, msgspec.Meta(max_length=2000), about("An HTTPS URL with a public address.")]
+    name: Annotated[str, msgspec.Meta(max_length=100), about("The URL's host by default.")] = ""
+    reasons: Annotated[list[Reason], about(labels={it.value: it.label for it in Reason})] = []
+    processes: Annotated[list[_ProcessId], msgspec.Meta(max_length=50)] = []
+
+
+class Alert(TypedDict):
+    """A stall that has lasted, as it was last seen."""
+
+    id: int
+    state: str
+    opened_at: datetime
+    closed_at: datetime | None
+    stall: Stall
+
+
+class Webhook(TypedDict):
+    """A webhook, without its path and secret."""
+
+    id: str
+    name: str
+    origin: str
+    created_at: datetime
+    pending_count: int
+    failed_count: int
+    reasons: Sequence[str]
+    processes: Sequence[str]
+
+
+class CreatedWebhook(Webhook):
+    """A new webhook, with the secret that signs its messages."""
+
+    secret: str
+
+
+class Webhooks(TypedDict):
+    """All webhooks of the cluster."""
+
+    items: list[Webhook]
+    total: int
+
+
+class Delivery(TypedDict):
+    """One message to one webhook."""
+
+    id: int
+    webhook_id: str
+    message_id: str
+    type: str
+    alert_id: int | None
+    state: str
+    created_at: datetime
+    attempts: int
+    attempted_at: datetime | None
+    next_attempt_at: datetime | None
+    error: str | None
+    status: Annotated[int | None, about("The HTTP status of the last attempt.")]
+
+
+class DeliveryWithBody(Delivery):
+    """A delivery with its message."""
+
+    body: Opaque

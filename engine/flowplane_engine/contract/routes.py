@@ -1,0 +1,104 @@
+"""Declares the routes below /view/v1. `make contract` exports them, and the control plane derives its API from that.
+
+A handler's name is the operation's id, and its docstring the summary and description. Its annotations are the types of
+`query`, `body` and the response.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from functools import cached_property
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, NamedTuple, TypeVar, get_type_hints
+from urllib.parse import unquote
+
+from flowplane_engine.contract.requests import Request, Scope
+from flowplane_engine.contract.types import Input
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+_Request_contra = TypeVar("_Request_contra", bound=Request, contravariant=True)
+
+
+class Since(NamedTuple):
+    """The first release with some routes. `lack` ends the sentence "Engine release 1.0.0 …" for the earlier ones."""
+
+    release: str
+    lack: str
+
+
+FIRST_VIEW: Final = Since("1.4.0", "has no view")
+
+
+@dataclass(frozen=True)
+class Route(Generic[_Request_contra]):
+    """One method at one path, which has at most one variable part, as in "instances/{instance_key}".
+
+    Attributes:
+        needs: a scope besides that for reading or for writing.
+        own_body: the type of a body that the handler reads itself, or several by the member `kind`.
+        proxy_needs: a scope that only Flowplane's API demands.
+        proxy_status: of a success there. The engine responds with 200.
+    """
+
+    method: str
+    path: str
+    handler: Callable[Concatenate[_Request_contra, ...], Any]
+    since: Since
+    needs: Scope | None = None
+    own_body: object = None
+    proxy_needs: Scope | None = None
+    proxy_status: HTTPStatus = HTTPStatus.OK
+
+    @cached_property
+    def types(self) -> dict[str, Any]:
+        """The handler's annotations."""
+        return get_type_hints(self.handler, include_extras=True)
+
+    @cached_property
+    def pattern(self) -> re.Pattern[str]:
+        """What a request's path must match."""
+        return re.compile(re.sub(r"\{\w+\}", "([^/]*)", self.path))
+
+    @property
+    def scopes(self) -> list[Scope]:
+        """All that a token needs."""
+        return [Scope.READ if self.method == "GET" else Scope.WRITE, *filter(None, [self.needs])]
+
+    def run(self, request: _Request_contra) -> Any:
+        """Check a request, and return the handler's result. Raises `Refused`."""
+        for scope in self.scopes:
+            request.require(scope)
+        given = {"query": request.read_query(self.types.get("query", Input))}
+        if self.method != "GET" and self.own_body is None:
+            given["body"] = request.read_body(self.types.get("body", Input))
+        return self.handler(request, **{name: value for name, value in given.items() if name in self.types})
+
+
+class Router(Generic[_Request_contra]):
+    """The routes of one module."""
+
+    def __init__(self, since: Since = FIRST_VIEW) -> None:
+        self.routes: tuple[Route[_Request_contra], ...] = ()
+        self._since = since
+
+    def __call__(
+        self, method: str, path: str, *, since: Since | None = None, **options: Any
+    ) -> Callable[[Callable[..., Any]], None]:
+        """Return a decorator that adds a handler. The options are those of `Route`."""
+
+        def add(handler: Callable[..., Any]) -> None:
+            self.routes += (Route(method, path, handler, since or self._since, **options),)
+
+        return add
+
+
+def match_path(routes: Iterable[Route[_Request_contra]], path: str) -> tuple[dict[str, Route[_Request_contra]], str]:
+    """Return the routes at a path by their methods, and the path's variable part."""
+    by_method, name = {}, ""
+    for route in routes:
+        if found := route.pattern.fullmatch(path.strip("/")):
+            by_method[route.method], name = route, unquote("".join(found.groups()))
+    return by_method, name

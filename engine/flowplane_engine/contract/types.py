@@ -1,0 +1,63 @@
+"""The types that the requests and responses of several features share."""
+
+from datetime import datetime
+from typing import Annotated, Any, Generic, Literal, TypeAlias, TypedDict, TypeVar
+
+import msgspec
+
+_Item = TypeVar("_Item")
+
+
+def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
+    """Describe a member. The engine ignores the keywords, which tell Flowplane's API how to read it.
+
+    Besides those of JSON Schema, of which None removes one, there are:
+        blank: an empty text is taken. Otherwise an unset variable in a script would drop a filter.
+        exact: spaces around the text are kept.
+        nullable: null is taken.
+        invalid: the sentence for a text that does not match `pattern`.
+        labels: the display text of each choice.
+        since: the first release that has it.
+        in_query: it is a parameter there, and not in the body.
+        internal: clients cannot give it.
+    """
+    return msgspec.Meta(description=description, extra_json_schema=keywords)
+
+
+Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1), about(format="key")]
+Json: TypeAlias = dict[str, Any]
+# An object whose members the contract does not list.
+Opaque: TypeAlias = Annotated[Any, about(type="object")]
+
+
+class Input(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
+    """Query parameters, or a body."""
+
+
+class PageQuery(Input, kw_only=True):
+    """Which part of a list is wanted."""
+
+    limit: Annotated[int, msgspec.Meta(ge=1, le=1000), about("50 by default.")] = 50
+    cursor: Annotated[
+        str,
+        about("`next_cursor` of the previous page.", blank=True),
+        about(pattern="^[0-9_-]*$", invalid="Use the next_cursor of the previous page."),
+    ] = ""
+    order: Literal["asc", "desc"] | None = None
+
+
+class Page(TypedDict, Generic[_Item]):
+    """One page of a list."""
+
+    items: list[_Item]
+    next_cursor: str | None
+    total: int
+    is_total_exact: bool
+
+
+class Freshness(TypedDict):
+    """How far the view has read the log."""
+
+    state: str
+    as_of: datetime | None
+    age_ms: int | None

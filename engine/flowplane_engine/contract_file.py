@@ -1,0 +1,63 @@
+"""Prints the contract of the routes below /view/v1 as JSON. `make contract` gives it to the control plane."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import sys
+from http import HTTPStatus
+from types import NoneType, UnionType
+from typing import TYPE_CHECKING, Any, get_args
+
+from flowplane_engine.app import control_routes
+from flowplane_engine.contract.schemas import Schemas
+from flowplane_engine.contract.types import Freshness
+from flowplane_engine.view.routes import ROUTES
+
+if TYPE_CHECKING:
+    from flowplane_engine.contract.routes import Route
+    from flowplane_engine.contract.types import Json
+
+
+def build_contract() -> Json:
+    """Return the routes by their operations' ids, and the objects of their requests and responses."""
+    requests, responses = Schemas(of_responses=False), Schemas(of_responses=True)
+    responses.add(Freshness)
+    routes: list[Route[Any]] = [*ROUTES, *control_routes.route.routes]
+    described = {it.handler.__name__: _describe(it, requests, responses) for it in routes}
+    assert len(described) == len(routes), "Two handlers have the same name."
+    return {"routes": described, "requests": requests.objects, "responses": responses.objects}
+
+
+def _describe(route: Route[Any], requests: Schemas, responses: Schemas) -> Json:
+    summary, _, description = str(inspect.getdoc(route.handler)).partition("\n\n")
+    described = {
+        "method": route.method,
+        "path": route.path,
+        "summary": summary.removesuffix("."),
+        "description": " ".join(description.split()),
+        "scopes": [*route.scopes, *filter(None, [route.proxy_needs])],
+        "since": route.since.release,
+        "lack": route.since.lack,
+        "needs_view": route in ROUTES,
+        **_describe_responses(route, responses),
+    }
+    if query := route.types.get("query"):
+        described["query"] = requests.add(query)
+    if isinstance(body := route.types.get("body", route.own_body), dict):
+        described["kinds"] = {kind: {"body": requests.add(it), "since": it.first_release} for kind, it in body.items()}
+    elif body:
+        described["body"] = requests.add(body)
+    return described
+
+
+def _describe_responses(route: Route[Any], responses: Schemas) -> Json:
+    """Of two types, the second is that of a dry run."""
+    if (result := route.types["return"]) is NoneType:
+        return {"status": HTTPStatus.NO_CONTENT}
+    names = map(responses.add, get_args(result) if isinstance(result, UnionType) else [result])
+    return {"status": route.proxy_status, **dict(zip(("response", "dry_run_response"), names, strict=False))}
+
+
+if __name__ == "__main__":
+    sys.stdout.write(json.dumps(build_contract(), indent=1, ensure_ascii=False) + "\n")

@@ -1,0 +1,294 @@
+"""The responses of the routes that read the projection. Earlier releases lack the members that are not required."""
+
+from datetime import datetime
+from typing import Annotated, NotRequired, TypedDict
+
+from flowplane_engine.contract.types import Opaque, Page, about
+from flowplane_engine.stalls.schemas import Stall
+
+
+class Stalls(TypedDict):
+    """The stalls, the most urgent first."""
+
+    items: list[Stall]
+    total: int
+    stuck_count: int
+
+
+class Version(TypedDict):
+    """A deployed version of a process."""
+
+    definition_key: str
+    version: int
+    name: str
+    deployed_at: datetime
+    open_count: int
+
+
+class _ProcessFigures(Version):
+    """What lists and details have in common."""
+
+    process_id: str
+    incident_count: int
+    is_paused: NotRequired[bool]
+    started_by_hour: list[int]
+
+
+class Process(_ProcessFigures):
+    """A process, with its latest version."""
+
+    typical_ms: int | None
+
+
+class Processes(TypedDict):
+    """The processes, the most recently active first."""
+
+    items: list[Process]
+    total: int
+
+
+class ProcessElement(TypedDict):
+    """The tokens of all instances at an element."""
+
+    name: str
+    kind: str
+    open_count: int
+    incident_count: int
+
+
+class ProcessDetail(_ProcessFigures):
+    """One version of a process, with the list of all."""
+
+    elements: dict[str, ProcessElement]
+    versions: list[Version]
+
+
+class Minutes(TypedDict):
+    """The last hour, ending with the current minute."""
+
+    first_at: datetime
+    started: list[int]
+    open: list[int]
+    incidents: list[int]
+
+
+class Overview(TypedDict):
+    """The whole cluster at a glance."""
+
+    open_count: int
+    incident_count: int
+    worker_seen_at: datetime | None
+    by_minute: Minutes
+    stalls: Stalls
+    processes: Processes
+
+
+class Rebuild(TypedDict):
+    """The rebuild has begun."""
+
+
+class Diagram(TypedDict):
+    """A version of a process as shapes and edges."""
+
+    is_automatic: bool
+    shapes: list[Opaque]
+    edges: list[Opaque]
+
+
+class Wait(TypedDict):
+    """A job, timer or subscription of a token."""
+
+    key: str
+    kind: str
+    name: str
+    correlation_key: str | None
+    state: str | None
+    retries: int | None
+    due_at: datetime | None
+    element_id: str
+    element_name: str
+
+
+class TokenIncident(TypedDict):
+    """An open incident of a token."""
+
+    key: str
+    reason: str
+    message: str
+    raised_at: datetime
+
+
+class _ElementInstance(TypedDict):
+    """What tokens and the timeline have in common."""
+
+    key: str
+    element_id: str
+    element_name: str
+    element_kind: str
+    role: str
+    started_at: datetime
+    worker: str | None
+    attempts: int
+    failure: str | None
+    called_instance_key: str | None
+
+
+class Token(_ElementInstance):
+    """Where an instance stands, and what it waits for."""
+
+    stall_id: str | None
+    waits: list[Wait]
+    incidents: list[TokenIncident]
+    is_held: NotRequired[bool]
+
+
+class Element(_ElementInstance):
+    """An element that an instance has reached."""
+
+    parent_key: str
+    state: str
+    ended_at: datetime | None
+    is_blocked: bool
+
+
+class Instance(TypedDict):
+    """A process instance, with its first tokens."""
+
+    key: str
+    process_id: str
+    process_name: str
+    version: int
+    definition_key: str
+    state: str
+    started_at: datetime
+    ended_at: datetime | None
+    is_partial: bool
+    parent_key: str | None
+    root_key: str | None
+    incident_count: int
+    tokens: list[Token]
+
+
+class Variable(TypedDict):
+    """A variable in one scope. Its value is JSON text."""
+
+    name: str
+    value: str
+    size: int
+    is_cut_off: bool
+    changed_at: datetime
+    scope_key: str
+    is_local: bool
+    element_id: str
+    element_name: str
+    is_open: bool
+
+
+class InstanceElement(TypedDict):
+    """The tokens of one instance at an element."""
+
+    open_count: int
+    completed_count: int
+    incident_count: int
+
+
+class InstanceDetail(Instance):
+    """An instance with its path, and the first pages of its timeline and variables."""
+
+    stalls: list[Stall]
+    timeline: Page[Element]
+    elements: dict[str, InstanceElement]
+    taken_flows: list[str]
+    variables: Annotated[Page[Variable] | None, about("Null without `variables:read`.")]
+
+
+class _AtElement(TypedDict):
+    """Where something is in a model."""
+
+    key: str
+    process_id: str
+    process_name: str
+    version: int
+    element_id: str
+    element_name: str
+
+
+class Incident(_AtElement):
+    """An open incident."""
+
+    instance_key: str
+    element_key: str
+    reason: str
+    message: str
+    raised_at: datetime
+
+
+class Job(_AtElement):
+    """An open job."""
+
+    instance_key: str
+    since_at: datetime
+    type: str
+    state: str
+    retries: int
+    due_at: datetime | None
+    worker: str | None
+    attempts: int
+    failure: str | None
+
+
+class Timer(_AtElement):
+    """A timer. That of a start event has no instance."""
+
+    instance_key: str | None
+    since_at: datetime
+    due_at: datetime
+    cycle: str | None
+
+
+class Subscription(_AtElement):
+    """A wait for a message, signal or condition."""
+
+    instance_key: str | None
+    since_at: datetime
+    kind: str
+    name: str
+    correlation_key: str | None
+
+
+class Message(TypedDict):
+    """A published message."""
+
+    key: str
+    name: str
+    correlation_key: str
+    state: str
+    published_at: datetime
+    expires_at: datetime | None
+    ended_at: datetime | None
+
+
+class Worker(TypedDict):
+    """A worker that has asked for jobs."""
+
+    name: str
+    seen_at: datetime
+    is_connected: bool
+
+
+class JobType(TypedDict):
+    """The open jobs of a type, and its workers."""
+
+    type: str
+    ready_count: int
+    activated_count: int
+    retrying_count: int
+    blocked_count: int
+    oldest_ready_at: datetime | None
+    workers: list[Worker]
+
+
+class JobTypes(TypedDict):
+    """The types that have jobs or workers."""
+
+    items: list[JobType]

@@ -1,0 +1,107 @@
+"""The requests and responses about repairs."""
+
+from datetime import datetime
+from typing import Annotated, Final, Literal, NotRequired, TypedDict
+
+import msgspec
+
+from flowplane_engine.contract.types import Input, Key, PageQuery, about
+from flowplane_engine.queries.parameters import InstanceQuery
+from flowplane_engine.queries.schemas import Instance
+from flowplane_engine.repairs.actions import AnyAction
+
+MAX_INSTANCES: Final = 100_000
+
+
+class InstanceFilter(InstanceQuery, kw_only=True):
+    """Which instances are meant. All conditions have to match."""
+
+    # A request with one of these is refused.
+    limit: Annotated[int, about(internal=True)] = 0
+    cursor: Annotated[str, about(internal=True)] = ""
+    order: Annotated[Literal["asc", "desc"] | None, about(internal=True)] = None
+
+
+class NewRepair(Input, kw_only=True):
+    """A repair of either the listed instances, or the running ones that match a filter."""
+
+    action: Annotated[
+        AnyAction,
+        about("What a repair does to each instance. A member that its type does not use is refused."),
+        about(title="RepairAction"),
+    ]
+    instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
+    filter: InstanceFilter | None = None
+    max_instances: Annotated[
+        Key,
+        about("If more instances match, nothing is repaired. Use a dry run's count."),
+        about(format=None, minimum=1, maximum=None),
+    ] = MAX_INSTANCES
+    preview_id: Annotated[
+        str | None, about("From a dry run. The repair takes only instances that it has counted.", nullable=True)
+    ] = None
+    dry_run: Annotated[
+        bool, about("If true, only return the count, the parsed conditions and sample instances.", in_query=True)
+    ] = False
+    requested_by: Annotated[str, msgspec.Meta(max_length=300), about(internal=True)] = ""
+
+
+class OutcomeQuery(PageQuery, kw_only=True):
+    """Filters for the instances of a repair."""
+
+    state: Literal["", "pending", "succeeded", "failed", "skipped"] = ""
+
+
+class Repair(TypedDict):
+    """A repair, and how far it has come."""
+
+    id: int
+    type: str
+    state: str
+    requested_by: str
+    created_at: datetime
+    stopped_at: datetime | None
+    pending_count: int
+    succeeded_count: int
+    failed_count: int
+    skipped_count: int
+
+
+class Outcome(TypedDict):
+    """What a repair has done to one instance."""
+
+    instance_key: str
+    state: str
+    message: str | None
+
+
+class Condition(TypedDict):
+    """How a condition on a variable was read."""
+
+    name: str
+    operator: str
+    value: str
+    types: list[str]
+
+
+class SampleVariable(TypedDict):
+    """The start of a value that a condition tests."""
+
+    name: str
+    value: str
+
+
+class Sample(Instance):
+    """An instance that would be repaired."""
+
+    variables: list[SampleVariable]
+
+
+class DryRun(TypedDict):
+    """What a repair would do."""
+
+    instance_count: int
+    preview_id: str | None
+    conditions: list[Condition]
+    warnings: NotRequired[list[str]]
+    samples: list[Sample]

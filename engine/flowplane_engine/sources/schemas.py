@@ -1,0 +1,72 @@
+"""The requests and responses about sources."""
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Annotated, Final, Literal, NotRequired, TypedDict
+
+import msgspec
+
+from flowplane_engine.connectors.kafka.settings import Kafka, KafkaConnection
+from flowplane_engine.contract.types import Input, about
+from flowplane_engine.sources.source import MessageRule
+
+MAX_TOPICS: Final = 20
+
+
+class NewSource(Input, kw_only=True):
+    """Kafka topics that a cluster reads."""
+
+    kind: Annotated[
+        Literal["events", "messages"], about("`events` stores CloudEvents, `messages` publishes messages.", enum=None)
+    ]
+    kafka: KafkaConnection
+    topics: Annotated[list[str], about(maxItems=MAX_TOPICS)] | str
+    start: Annotated[
+        Literal["earliest", "latest"] | None,
+        about("`earliest`, the default for events, or `latest`, that for messages.", enum=None),
+    ] = None
+    message: Annotated[MessageRule | None, about("Only for messages.")] = None
+
+
+class Skip(msgspec.Struct, frozen=True):
+    """A record that could not be used."""
+
+    topic: str
+    partition: int
+    offset: int
+    reason: str
+
+
+class SourceProgress(TypedDict):
+    """How far a source has read."""
+
+    state: str
+    lag_ms: int
+    pending_count: int
+    taken_count: int
+    repeated_count: int
+    skipped_count: int
+    lost_count: int
+    error: str | None
+    error_at: datetime | None
+    skips: Sequence[Skip]
+    warnings: NotRequired[list[str]]
+
+
+class Source(SourceProgress):
+    """A source, without its credentials."""
+
+    id: str
+    kind: str
+    start: str
+    created_at: datetime
+    kafka: Kafka
+    topics: Sequence[str]
+    message: MessageRule | None
+
+
+class Sources(TypedDict):
+    """All sources of the cluster."""
+
+    items: list[Source]
+    total: int

@@ -1,0 +1,24 @@
+"""A stall as responses and alerts show it."""
+
+from datetime import datetime
+from typing import Annotated, NotRequired, TypedDict
+
+from flowplane_engine.contract.types import about
+
+
+class Stall(TypedDict):
+    """What is stuck, why, and what to do."""
+
+    id: str
+    reason: str
+    summary: str
+    explanation: str
+    advice: str
+    subject: str
+    count: int
+    since_at: datetime
+    process_id: str | None
+    process_name: str | None
+    element_id: str | None
+    element_name: str | None
+    is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]

@@ -1,0 +1,38 @@
+"""All routes that the view serves."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.alerts import routes as alerts
+from flowplane_engine.events import routes as events
+from flowplane_engine.exports import routes as exports
+from flowplane_engine.monitors import case_routes, comparison_routes
+from flowplane_engine.monitors import routes as monitors
+from flowplane_engine.queries import instance, instances, overview, processes, waits
+from flowplane_engine.queries.diagram import routes as diagram
+from flowplane_engine.repairs import routes as repairs
+from flowplane_engine.sources import routes as sources
+
+if TYPE_CHECKING:
+    from flowplane_engine.contract.routes import Router
+    from flowplane_engine.queries.request import FeatureRequest
+    from flowplane_engine.view.app import View
+
+_ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
+    overview.route,
+    processes.route,
+    diagram.route,
+    instances.route,
+    instance.route,
+    waits.route,
+    events.route,
+    repairs.route,
+    alerts.route,
+    exports.route,
+    monitors.route,
+    case_routes.route,
+    comparison_routes.route,
+    sources.route,
+]
+ROUTES: Final = [route for router in _ROUTERS for route in router.routes]

@@ -1,0 +1,18 @@
+"""The control plane has the contract that the engine's routes declare."""
+
+import json
+from pathlib import Path
+
+from flowplane_engine.contract.protocol import ClientRequest, Presence, encode
+from flowplane_engine.contract_file import build_contract
+from msgspec.msgpack import decode
+
+
+def test_the_exported_contract_is_current():
+    exported = json.loads((Path(__file__).parents[2] / "provisioning/workflows/contract.json").read_bytes())
+    assert exported == json.loads(json.dumps(build_contract())), "Run `make contract`."
+
+
+def test_messages_have_the_tags_that_nodes_of_earlier_releases_know():
+    messages = ClientRequest("GET", "stalls", b"", None), Presence([])
+    assert [decode(encode(it))["type"] for it in messages] == ["Question", "Sightings"]
