@@ -11,7 +11,6 @@ from common.errors import ControlPlaneError
 from console.monitors.forms import MonitorForm
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
-from provisioning.workflows import monitors
 from tenants.roles import Permission
 
 
@@ -36,7 +35,7 @@ def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
 def monitor_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Confirm the deletion of a monitor."""
     if page.request.method == "POST":
-        monitors.delete_monitor(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id)
+        page.change("delete_monitor", monitor_id)
         messages.success(page.request, "The monitor was deleted.")
         return redirect(page.url("monitors"))
     return page.render("monitors/delete", {"monitor": page.ask("monitors", monitor_id)})
@@ -57,5 +56,5 @@ def _offer(page: ViewPage, monitor: Json) -> dict[str, list[tuple[str, str]]]:
 
 def _save(page: ViewPage, monitor_id: str, body: Json) -> Json:
     if monitor_id:
-        return monitors.change_monitor(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id, body=body)
-    return monitors.create_monitor(actor=page.actor, cluster=page.cluster, body=body)
+        return page.change("change_monitor", monitor_id, body=body)
+    return page.change("create_monitor", body=body)

@@ -10,7 +10,6 @@ from common.errors import ControlPlaneError
 from console.monitors.forms import ModelForm
 from console.views.common import status_of
 from console.workflows.page import ViewPage, view_page
-from provisioning.workflows import monitors
 from tenants.roles import Permission
 
 
@@ -31,7 +30,7 @@ def model_upload(page: ViewPage, monitor_id: str) -> HttpResponse:
     if form.is_valid():
         try:
             body = form.cleaned_data["file"]
-            monitors.store_model(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id, body=body)
+            page.change("store_monitor_model", monitor_id, body=body)
         except ControlPlaneError as error:
             form.add_error("file", error.message)
         else:
@@ -43,7 +42,7 @@ def model_upload(page: ViewPage, monitor_id: str) -> HttpResponse:
 @view_page("monitors", Permission.WORKFLOWS_WRITE)
 def model_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Remove the model."""
-    monitors.delete_model(actor=page.actor, cluster=page.cluster, monitor_id=monitor_id)
+    page.change("delete_monitor_model", monitor_id)
     return redirect(page.url("monitor_comparison", monitor_id))
 
 

@@ -9,6 +9,7 @@ from typing import Any
 from django import forms
 
 from console.workflows.page import Json
+from provisioning.workflows.contract import max_length
 
 _MAX_CHOICES = 40
 _MAX_MODEL_BYTES = 1024 * 1024
@@ -31,7 +32,9 @@ def _code(label: str, help_text: str, example: str) -> forms.CharField:
 class MonitorForm(forms.Form):
     """A monitor's definition."""
 
-    name = forms.CharField(max_length=100, error_messages={"required": "Enter a name."})
+    name = forms.CharField(
+        max_length=max_length("MonitorDefinition", "name"), error_messages={"required": "Enter a name."}
+    )
     id = _code("ID", "For addresses and programs. By default it is made from the name.", "")
     event_types = _choices("Types")
     type_patterns = _code("Types by pattern", "Separated by commas. A * is any text.", "shop.*")

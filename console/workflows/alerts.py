@@ -11,24 +11,12 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 from common.errors import ControlPlaneError
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, find_item, view_page
-from provisioning import selectors, services, workflows
+from provisioning import selectors, services
 from provisioning.errors import ViewUnavailable
+from provisioning.workflows.contract import max_length, members_of
 from tenants.roles import Permission
 
-_REASONS = {
-    "incident": "Incidents",
-    "no_worker": "Jobs without a worker",
-    "overdue_timer": "Overdue timers",
-    "unmatched_message": "Messages that reach no instance",
-    "long_wait": "Unusually long waits",
-    "waiting_case": "Stuck cases of monitors",
-    "lagging_view": "A view that lags",
-    "lagging_export": "An export that lags",
-    "lagging_source": "A Kafka source that lags, or loses or skips records",
-    "shortage": "A shortage of memory or disk",
-    "paused_process": "A process that is paused",
-    "unreadable_data": "Stored data that cannot be read",
-}
+_REASONS = members_of("NewWebhook")["reasons"]["labels"]
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
 _LATEST_ALERTS = 10
 _DELIVERIES_PER_PAGE = 20
@@ -39,12 +27,16 @@ class WebhookForm(forms.Form):
 
     url = forms.CharField(
         label="URL",
-        max_length=2000,
+        max_length=max_length("NewWebhook", "url"),
         help_text="HTTPS, with a public address. Afterwards only its host is shown.",
         widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
         error_messages={"required": "Enter a URL."},
     )
-    name = forms.CharField(max_length=100, required=False, help_text="Each message has it, to tell clusters apart.")
+    name = forms.CharField(
+        max_length=max_length("NewWebhook", "name"),
+        required=False,
+        help_text="Each message has it, to tell clusters apart.",
+    )
     reasons = forms.MultipleChoiceField(
         label="Only for",
         choices=list(_REASONS.items()),
@@ -90,7 +82,7 @@ def webhook_new(page: ViewPage) -> HttpResponse:
     form = WebhookForm(data, initial={"name": page.cluster.row.name})
     if form.is_valid():
         try:
-            webhook = workflows.create_webhook(actor=page.actor, cluster=page.cluster, body=form.cleaned_data)
+            webhook = page.change("create_webhook", body=form.cleaned_data)
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -103,7 +95,7 @@ def webhook_new(page: ViewPage) -> HttpResponse:
 def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Confirm the deletion of a webhook."""
     if page.request.method == "POST":
-        workflows.delete_webhook(actor=page.actor, cluster=page.cluster, webhook_id=webhook_id)
+        page.change("delete_webhook", webhook_id)
         messages.success(page.request, "The webhook was deleted.")
         return redirect(page.url("alerts"))
     webhook = find_item(page.ask("webhooks")["items"], webhook_id, "webhook")
@@ -114,7 +106,7 @@ def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
 @view_page("alerts", Permission.WORKFLOWS_WRITE)
 def webhook_test(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Send a test."""
-    workflows.send_webhook_test(actor=page.actor, cluster=page.cluster, webhook_id=webhook_id)
+    page.change("test_webhook", webhook_id)
     return redirect(f"{page.url('alerts')}#deliveries")
 
 
@@ -122,7 +114,7 @@ def webhook_test(page: ViewPage, webhook_id: str) -> HttpResponse:
 @view_page("alerts", Permission.WORKFLOWS_WRITE)
 def replay(page: ViewPage, delivery_id: int) -> HttpResponse:
     """Send a delivery's message again."""
-    workflows.replay_delivery(actor=page.actor, cluster=page.cluster, delivery_id=delivery_id)
+    page.change("replay_delivery", delivery_id)
     return redirect(f"{page.url('alerts')}#deliveries")
 
 

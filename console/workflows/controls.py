@@ -16,7 +16,7 @@ from common.errors import ControlPlaneError, InvalidRequest
 from console.views.common import status_of
 from console.workflows.page import ViewPage, view_page
 from console.workflows.words import count_of
-from provisioning.workflows import controls
+from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 
 _SHORTAGES = {
@@ -32,7 +32,7 @@ class _LimitField(forms.IntegerField):
     """Reads 2,000,000 and 2.000.000 alike. Django would read 2.000 as 2."""
 
     def __init__(self, name: str, label: str, help_text: str) -> None:
-        low, high = controls.LIMIT_RANGES[name]
+        low, high = (members_of("EngineLimits")[name][bound] for bound in ("minimum", "maximum"))
         widget = forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"})
         super().__init__(min_value=low, max_value=high, label=label, help_text=help_text, required=False, widget=widget)
         self._unit = "mb" if name.endswith("megabytes") else "steps"
@@ -84,7 +84,7 @@ def limits_change(page: ViewPage) -> HttpResponse:
         field.help_text = f"{field.help_text} Leave it empty for the default, {answer['defaults'][name]:,}."
     if form.is_valid():
         try:
-            controls.set_limits(actor=page.actor, cluster=page.cluster, body=form.cleaned_data)
+            page.change("set_engine_limits", body=form.cleaned_data)
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -98,12 +98,10 @@ def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
     """Confirm that a process is paused or resumed."""
     process_id = _read_name(page)
     if page.request.method == "POST":
-        controls.pause_process(actor=page.actor, cluster=page.cluster, process_id=process_id, is_paused=is_paused)
+        page.change("pause_process" if is_paused else "resume_process", process_id)
         return _finish(page, f"The process was {'paused' if is_paused else 'resumed'}.")
     # Only the nodes know each process for certain, and a dry run is how they count its instances.
-    found = controls.cancel_instances(
-        actor=page.actor, cluster=page.cluster, process_id=process_id, body={"dry_run": True}
-    )
+    found = page.change("cancel_process_instances", process_id, body={"dry_run": True})
     return page.render("process_pause", {"name": process_id, "pauses": is_paused, "count": found["count"]})
 
 
@@ -113,13 +111,13 @@ def remove(page: ViewPage, noun: str) -> HttpResponse:
     """Confirm the cancellation of a process's instances, or the deletion of the messages with a name."""
     name = _read_name(page)
     if noun == "instance":
-        send, body, done = partial(controls.cancel_instances, process_id=name), {}, "cancelled"
+        send, body, done = partial(page.change, "cancel_process_instances", name), {}, "cancelled"
     else:
-        send, body, done = partial(controls.delete_messages), {"name": name}, "deleted"
+        send, body, done = partial(page.change, "delete_messages"), {"name": name}, "deleted"
     if preview_id := page.request.POST.get("preview_id"):
-        answer = send(actor=page.actor, cluster=page.cluster, body={**body, "preview_id": preview_id})
+        answer = send(body={**body, "preview_id": preview_id})
         return _finish(page, f"The engine has {done} {count_of(answer['count'], noun)}.")
-    preview = send(actor=page.actor, cluster=page.cluster, body={**body, "dry_run": True})
+    preview = send(body={**body, "dry_run": True})
     return page.render("removal", {"name": name, "noun": noun, "preview": preview})
 
 

@@ -9,6 +9,7 @@ from django import forms
 
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
+from provisioning.workflows.contract import max_length
 
 # Browsers would otherwise fill in the member's own password.
 _SECRET = {"autocomplete": "new-password"}
@@ -28,7 +29,7 @@ EVENT_TYPES = {
 def _url(help_text: str) -> forms.CharField:
     return forms.CharField(
         label="URL",
-        max_length=2000,
+        max_length=max_length("EventsDestination", "url"),
         help_text=help_text,
         widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
         error_messages={"required": "Enter a URL."},
@@ -38,7 +39,7 @@ def _url(help_text: str) -> forms.CharField:
 def _certificate() -> forms.CharField:
     return forms.CharField(
         label="CA certificate",
-        max_length=20_000,
+        max_length=max_length("EventsDestination", "ca_certificate"),
         required=False,
         help_text="In PEM, if no public authority has signed the server’s certificate.",
         widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
@@ -76,16 +77,26 @@ class SearchForm(ExportForm):
     url = _url("Of OpenSearch or Elasticsearch: HTTPS, with a public address.")
     username = forms.CharField(
         label="User name",
-        max_length=2000,
+        max_length=max_length("SearchDestination", "username"),
         required=False,
         help_text="Give a user name with its password, or an API key.",
         widget=forms.TextInput(attrs={"autocomplete": "off"}),
     )
-    password = forms.CharField(max_length=2000, required=False, strip=False, widget=forms.PasswordInput(_SECRET))
-    api_key = forms.CharField(label="API key", max_length=2000, required=False, widget=forms.PasswordInput(_SECRET))
+    password = forms.CharField(
+        max_length=max_length("SearchDestination", "password"),
+        required=False,
+        strip=False,
+        widget=forms.PasswordInput(_SECRET),
+    )
+    api_key = forms.CharField(
+        label="API key",
+        max_length=max_length("SearchDestination", "api_key"),
+        required=False,
+        widget=forms.PasswordInput(_SECRET),
+    )
     ca_certificate = _certificate()
     index_prefix = forms.CharField(
-        max_length=100,
+        max_length=max_length("SearchDestination", "index_prefix"),
         help_text="Each cluster needs its own. An index is named PREFIX.YEAR-MONTH-DAY.",
         error_messages={"required": "Enter a prefix."},
     )
@@ -163,7 +174,11 @@ class TracesForm(ExportForm):
         widget=_SecretLines(attrs={"rows": 2, "spellcheck": "false", "autocomplete": "off"}),
     )
     ca_certificate = _certificate()
-    service_name = forms.CharField(max_length=200, required=False, help_text="Without one, it is flowplane-engine.")
+    service_name = forms.CharField(
+        max_length=max_length("TracesDestination", "service_name"),
+        required=False,
+        help_text="Without one, it is flowplane-engine.",
+    )
     sampling = forms.CharField(
         label="Sampling in %",
         initial="100",

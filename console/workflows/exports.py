@@ -11,8 +11,9 @@ from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows.export_forms import EVENT_TYPES, FORMS
 from console.workflows.page import Json, ViewPage, find_item, view_page
-from provisioning import policy, workflows
+from provisioning import policy
 from provisioning.errors import NoView
+from provisioning.workflows.changes import kind_refusal
 from tenants.roles import Permission
 
 _UNITS = {"search": "record", "events": "event", "traces": "span"}
@@ -35,12 +36,12 @@ def export_new(page: ViewPage) -> HttpResponse:
     """Set an export up, and show a webhook's secret once."""
     if (form_class := FORMS.get(page.request.GET.get("to", "search"))) is None:
         raise NotFound("There is no such kind of export.")
-    policy.enforce(policy.export_refusal(page.cluster.situation, form_class.kind))
+    policy.enforce(kind_refusal(page.cluster, "create_export", form_class.kind))
     data = page.request.POST if page.request.method == "POST" else None
     form = form_class(data, initial={"index_prefix": f"flowplane-{page.cluster.row.pk.hex[-8:]}"})
     if form.is_valid():
         try:
-            export = workflows.create_export(actor=page.actor, cluster=page.cluster, body=form.as_request())
+            export = page.change("create_export", body=form.as_request())
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -57,7 +58,7 @@ def export_new(page: ViewPage) -> HttpResponse:
 def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
     """Confirm the removal of an export."""
     if page.request.method == "POST":
-        workflows.delete_export(actor=page.actor, cluster=page.cluster, export_id=export_id)
+        page.change("delete_export", export_id)
         messages.success(page.request, "The export was removed.")
         return redirect(page.url("exports"))
     export = find_item(_ask_exports(page), export_id, "export")
@@ -84,7 +85,7 @@ def _list_offers(page: ViewPage, exports: list[Json]) -> list[Json]:
             "name": name,
             "title": form.title,
             "purpose": form.purpose,
-            "refusal": policy.export_refusal(page.cluster.situation, form.kind),
+            "refusal": kind_refusal(page.cluster, "create_export", form.kind),
         }
         for name, form in FORMS.items()
         if form.kind not in taken

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from django import forms
 
+from provisioning.workflows.contract import max_length, members_of
+
+_DEFAULT_MECHANISM, *_OTHER_MECHANISMS = members_of("KafkaConnection")["sasl_mechanism"]["examples"]
+
 
 class KafkaForm(forms.Form):
     """Its fields have the names that the view expects."""
 
     bootstrap_servers = forms.CharField(
-        max_length=2000,
+        max_length=max_length("KafkaConnection", "bootstrap_servers"),
         help_text="One or more, separated by commas. Each broker needs a public address.",
         widget=forms.TextInput(attrs={"autocomplete": "off", "placeholder": "kafka.example.com:9092"}),
         error_messages={"required": "Enter a server."},
@@ -22,21 +26,27 @@ class KafkaForm(forms.Form):
     )
     ca_certificate = forms.CharField(
         label="CA certificate",
-        max_length=20_000,
+        max_length=max_length("KafkaConnection", "ca_certificate"),
         required=False,
         help_text="In PEM, if no public authority has signed the server’s certificate.",
         widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
     )
     username = forms.CharField(
-        label="User name", max_length=2000, required=False, widget=forms.TextInput(attrs={"autocomplete": "off"})
+        label="User name",
+        max_length=max_length("KafkaConnection", "username"),
+        required=False,
+        widget=forms.TextInput(attrs={"autocomplete": "off"}),
     )
     # Browsers would otherwise fill in the member's own password.
     password = forms.CharField(
-        max_length=2000, required=False, strip=False, widget=forms.PasswordInput({"autocomplete": "new-password"})
+        max_length=max_length("KafkaConnection", "password"),
+        required=False,
+        strip=False,
+        widget=forms.PasswordInput({"autocomplete": "new-password"}),
     )
     sasl_mechanism = forms.ChoiceField(
         label="SASL mechanism",
-        choices=[("", "PLAIN"), ("SCRAM-SHA-256", "SCRAM-SHA-256"), ("SCRAM-SHA-512", "SCRAM-SHA-512")],
+        choices=[("", _DEFAULT_MECHANISM), *((name, name) for name in _OTHER_MECHANISMS)],
         required=False,
         help_text="How Kafka checks the user name and password.",
     )

@@ -62,6 +62,10 @@ class ViewPage:
         given = {name: value for name, value in parameters.items() if value}
         return self.accept(workflows.ask(self.actor, self.cluster, target, given))
 
+    def change(self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None) -> Json:
+        """Run an operation of the view's contract, and return its response."""
+        return workflows.change(self.actor, self.cluster, operation, name, body)
+
     def accept(self, answer: Json) -> Json:
         """Return an answer with its times parsed, and note its age."""
         parsed: Json = _parse_times(answer)

@@ -10,6 +10,7 @@ from django.http import QueryDict
 
 from console.workflows.page import Json
 from console.workflows.values import InexactNumber, parse_value
+from provisioning.workflows.contract import members_of
 
 _CODE = {"class": "mono", "autocomplete": "off", "spellcheck": "false"}
 _VALUE_HINT = 'JSON, such as 42, true, "Bonn" or {"city": "Bonn"}.'
@@ -88,7 +89,7 @@ class RetryForm(_VariableForm):
         label="Attempts",
         required=False,
         min_value=1,
-        max_value=1_000_000,
+        max_value=members_of("RepairAction")["retries"]["maximum"],
         help_text="For a failed job. The default is 1.",
     )
 

@@ -16,7 +16,6 @@ from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.repair_forms import FORMS, RepairChoices
 from console.workflows.words import STATES, count_of
-from provisioning import workflows
 from provisioning.errors import OutcomeUnknown
 from tenants.roles import Permission
 
@@ -51,7 +50,7 @@ def repair(page: ViewPage, key: int) -> HttpResponse:
 @view_page("attention", Permission.WORKFLOWS_WRITE)
 def repair_stop(page: ViewPage, key: int) -> HttpResponse:
     """Stop a repair."""
-    workflows.stop_repair(actor=page.actor, cluster=page.cluster, repair_id=key)
+    page.change("stop_repair", key)
     return redirect(page.url("repair", key))
 
 
@@ -82,7 +81,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         if preview_id := form.cleaned_data["preview_id"]:
             body["preview_id"] = preview_id
         try:
-            started = workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body)["id"]
+            started = page.change("start_repair", body=body)["id"]
         except OutcomeUnknown:
             # The form would need the view again, and invite a second repair.
             raise
@@ -137,7 +136,7 @@ def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at:
 def _preview(page: ViewPage, action: str, selection: Json) -> Json:
     # The instances do not depend on the action, whose form is not filled in yet. Only cancelling works with a lag.
     body = {"action": {"type": "cancel" if action == "cancel" else "retry"}, "dry_run": True, **selection}
-    return page.accept(workflows.start_repair(actor=page.actor, cluster=page.cluster, body=body))
+    return page.accept(page.change("start_repair", body=body))
 
 
 def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:

@@ -12,8 +12,8 @@ from common.errors import ControlPlaneError
 from console.views.common import status_of
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
-from provisioning import workflows
 from provisioning.errors import NoView
+from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
 
 _LIFETIMES = {60: "1 minute", 600: "10 minutes", 3600: "1 hour", 86_400: "1 day"}
@@ -26,7 +26,9 @@ def _start(initial: str) -> forms.ChoiceField:
 
 def _text(label: str, help_text: str) -> forms.CharField:
     widget = forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"})
-    return forms.CharField(label=label, max_length=256, required=False, help_text=help_text, widget=widget)
+    return forms.CharField(
+        label=label, max_length=max_length("MessageRule", "name"), required=False, help_text=help_text, widget=widget
+    )
 
 
 class EventsForm(KafkaForm):
@@ -90,7 +92,7 @@ def source_new(page: ViewPage) -> HttpResponse:
     form = MessagesForm(data) if kind == "messages" else EventsForm(data)
     if form.is_valid():
         try:
-            workflows.create_source(actor=page.actor, cluster=page.cluster, body=form.as_request())
+            page.change("create_source", body=form.as_request())
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -103,7 +105,7 @@ def source_new(page: ViewPage) -> HttpResponse:
 def source_delete(page: ViewPage, source_id: str) -> HttpResponse:
     """Confirm the removal of a source."""
     if page.request.method == "POST":
-        workflows.delete_source(actor=page.actor, cluster=page.cluster, source_id=source_id)
+        page.change("delete_source", source_id)
         messages.success(page.request, "The source was removed.")
         return redirect(page.url("sources"))
     source = find_item(page.ask("sources")["items"], source_id, "source")

@@ -47,7 +47,7 @@ from provisioning.policy.operations import (
     permission_for_control,
 )
 from provisioning.policy.settings import destructive_settings
-from provisioning.policy.workflows import export_refusal, view_refusal
+from provisioning.policy.workflows import release_refusal, view_refusal
 
 __all__ = [
     "DEFAULT_ARCHIVE_DAYS",
@@ -68,7 +68,6 @@ __all__ = [
     "control_refusal",
     "destructive_settings",
     "enforce",
-    "export_refusal",
     "format_instant",
     "is_backup_use_relevant",
     "is_change_relevant",
@@ -78,6 +77,7 @@ __all__ = [
     "permission_for_backup",
     "permission_for_change",
     "permission_for_control",
+    "release_refusal",
     "rolls_back",
     "second_backup_refusal",
     "time_refusal",

@@ -12,7 +12,6 @@ from http import HTTPStatus
 from typing import Any
 
 from django.conf import settings
-from django.db import transaction
 
 from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
 from provisioning import policy, trust
@@ -21,7 +20,8 @@ from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.domain.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.selectors import ClusterDetail
-from tenants import audit, tokens
+from provisioning.workflows.contract import Route
+from tenants import tokens
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -68,28 +68,6 @@ class Restarting(ViewUnreachable):
     """The view does not answer, and an open operation starts or restarts its engine."""
 
 
-def change(
-    actor: Actor,
-    cluster: ClusterDetail,
-    path: str,
-    body: bytes,
-    *,
-    action: str,
-    known: audit.Changes,
-    method: str = "POST",
-) -> dict[str, Any]:
-    """Send a request that no rollback can undo. Audit it here if its outcome stays unknown."""
-    # A database that cannot take the audit event must refuse now, while nothing has changed.
-    with transaction.atomic():
-        audit.record(actor, action=action, target=cluster.row)
-        transaction.set_rollback(True)
-    try:
-        return send(actor, cluster, method, path, body, is_change=True)
-    except OutcomeUnknown:
-        audit.record(actor, action=action, target=cluster.row, changes={**known, "confirmed": (None, False)})
-        raise
-
-
 def encode(body: Mapping[str, Any]) -> bytes:
     """Return a body as JSON. Raises `InvalidRequest`."""
     try:
@@ -101,27 +79,25 @@ def encode(body: Mapping[str, Any]) -> bytes:
 def send(
     actor: Actor,
     cluster: ClusterDetail,
-    method: str,
+    route: Route,
     target: str,
     body: bytes | None = None,
     *,
     is_change: bool = False,
 ) -> dict[str, Any]:
-    """Return the view's answer. The caller has checked the actor's right to read or to write."""
+    """Return the view's response. The caller has checked the actor's right to read or to write."""
     row = cluster.row
     refusal = policy.view_refusal(
-        cluster.situation,
-        has_endpoint=bool(row.endpoint_grpc),
-        is_about_exports=target.startswith("exports"),
-        is_about_events=target.startswith(("event", "monitors", "sources")),
-        is_about_limits=target == "limits" or (method != "GET" and target.startswith(("processes", "messages"))),
+        cluster.situation, has_endpoint=bool(row.endpoint_grpc), since=route.since, lack=route.lack
     )
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
     token = tokens.issue_view_token(actor, row.audience_id)
     try:
-        response = ViewClient(row.endpoint_grpc, authority=authority).request(method, target, token=token, body=body)
+        response = ViewClient(row.endpoint_grpc, authority=authority).request(
+            route.method, target, token=token, body=body
+        )
     except NoResponse as error:
         if is_change and error.was_sent:
             raise OutcomeUnknown(_UNCONFIRMED, internal=str(error)) from None

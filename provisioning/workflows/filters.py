@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from common.errors import InvalidRequest
-from provisioning.domain.spec import FIRST_LIMITS_RELEASE, has_limits
-from provisioning.errors import NoView
+from provisioning import policy
+from provisioning.domain.spec import has_limits
 from provisioning.workflows.conditions import InvalidCondition, VariableCondition, parse_condition
+from provisioning.workflows.contract import members_of
 
-_LATER_FILTERS = ("message", "key", "incident")
 _SAMPLES = 5
 _MAX_VALUE_LENGTH = 200
 
@@ -20,15 +20,12 @@ def tells_errors_apart(release: str) -> bool:
     return has_limits(release)
 
 
-def check_filter(release: str, wanted: Mapping[str, Any]) -> None:
+def check_filter(release: str, wanted: Mapping[str, Any], request: str) -> None:
     """Raise `InvalidRequest` for an unclear condition, and `NoView` for a filter that this release lacks."""
     read_conditions(wanted)
-    for name in _LATER_FILTERS:
-        if name in wanted and not tells_errors_apart(release):
-            raise NoView(
-                f"Engine release {release} has no filter “{name}”. Upgrade the cluster to {FIRST_LIMITS_RELEASE} "
-                "or later."
-            )
+    for name, member in members_of(request).items():
+        if name in wanted and "since" in member:
+            policy.enforce(policy.release_refusal(release, member["since"], f"has no filter “{name}”"))
 
 
 def read_conditions(wanted: Mapping[str, Any]) -> list[VariableCondition]:

@@ -11,10 +11,10 @@ from joserfc import jwt
 from joserfc.jwk import KeySet
 
 from common.errors import NotFound, NotPermitted
-from embedded.engine import SOURCE
 from embedded.http_client import wait_for
 from provisioning import selectors, workflows
 from provisioning.models import Cluster
+from provisioning.workflows import contract
 from tenants import tokens
 from tenants.admin.base import operator_of
 from tenants.models import Audience, AuditEvent
@@ -28,11 +28,7 @@ __all__ = ["view_engine"]
 
 pytestmark = [pytest.mark.django_db, pytest.mark.engine]
 
-ROUTES = [
-    route
-    for file in sorted(SOURCE.glob("flowplane_engine/queries/*.py"))
-    for route in re.findall(r'"((?:GET|POST|PUT|DELETE) [^"]+)": _', file.read_text())
-]
+ROUTES = [f"{route.method} {route.fill('{}')}" for route in contract.ROUTES.values()]
 DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"
 CANCEL = {"type": "cancel"}
 

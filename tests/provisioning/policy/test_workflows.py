@@ -21,7 +21,7 @@ from provisioning.domain.spec import Lifecycle
     ],
 )
 def test_a_view_that_cannot_answer_is_not_asked(situation, has_endpoint, code, words):
-    refusal = policy.view_refusal(situation, has_endpoint=has_endpoint)
+    refusal = policy.view_refusal(situation, has_endpoint=has_endpoint, since="1.4.0", lack="has no view")
     assert refusal.code == code
     assert words in refusal.message
 
@@ -29,4 +29,4 @@ def test_a_view_that_cannot_answer_is_not_asked(situation, has_endpoint, code, w
 def test_an_unhealthy_and_paused_cluster_in_maintenance_is_asked():
     region = RegionStatus(maintenance_since=datetime(2030, 1, 1, tzinfo=UTC))
     situation = Situation("1.4.0", is_available=False, pause_reason=PauseReason.STALE_DATABASE, region=region)
-    assert policy.view_refusal(situation, has_endpoint=True) is None
+    assert policy.view_refusal(situation, has_endpoint=True, since="1.4.0", lack="has no view") is None

@@ -1,0 +1,49 @@
+"""Describes the view's responses for the OpenAPI document. They pass through unchanged, so nothing is serialized."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+
+from rest_framework import serializers
+
+from provisioning.workflows.contract import RESPONSES, Json, Route
+
+_PLAIN: dict[str | None, Any] = {
+    "string": serializers.CharField,
+    "date-time": serializers.DateTimeField,
+    "integer": serializers.IntegerField,
+    "number": serializers.FloatField,
+    "boolean": serializers.BooleanField,
+    "object": serializers.DictField,
+    None: serializers.JSONField,
+}
+
+
+def make_response(route: Route, name: str) -> Any:
+    """Return the serializer of one of a route's responses."""
+    return _add_freshness(name) if route.needs_view else _make_object(name)
+
+
+@cache
+def _add_freshness(name: str) -> Any:
+    return type(f"View{name}Answer", (_make_object(name),), {"view": _make_object("Freshness")()})
+
+
+@cache
+def _make_object(name: str) -> Any:
+    schema = RESPONSES[name]
+    fields = {key: _make_field(it, required=key in schema["required"]) for key, it in schema["properties"].items()}
+    return type(f"View{name}", (serializers.Serializer,), {"__doc__": schema["description"], **fields})
+
+
+def _make_field(member: Json, **options: Any) -> Any:
+    is_any = member.keys().isdisjoint({"type", "ref"})
+    options |= {"help_text": member.get("description"), "allow_null": member.get("nullable", is_any)}
+    if "ref" in member:
+        return _make_object(member["ref"])(**options)
+    if "items" in member:
+        return serializers.ListField(child=_make_field(member["items"]), **options)
+    if "additionalProperties" in member:
+        return serializers.DictField(child=_make_field(member["additionalProperties"]), **options)
+    return _PLAIN[member.get("format", member.get("type"))](**options)

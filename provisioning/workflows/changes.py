@@ -1,0 +1,99 @@
+"""Sends a change to a cluster's view, and audits it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+from urllib.parse import quote
+
+from django.db import transaction
+
+from common.errors import InvalidRequest, NotFound
+from provisioning import policy
+from provisioning.errors import NoView, OutcomeUnknown
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.audit_rules import RULES
+from provisioning.workflows.calls import encode, send
+from provisioning.workflows.contract import ROUTES, Json, Route, members_of
+from provisioning.workflows.filters import check_filter, list_samples, read_conditions
+from provisioning.workflows.reads import ask
+from tenants import audit
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+def change(
+    actor: Actor, cluster: ClusterDetail, operation: str, name: object = "", body: Mapping[str, Any] | None = None
+) -> Json:
+    """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
+
+    Raises as `ask`. After `OutcomeUnknown` the transaction has an audit event, and should be committed.
+    """
+    route, content = ROUTES[operation], dict(body or {})
+    for permission in list_permissions(route):
+        actor.require(permission)
+    _check_name(route, str(name))
+    if route.kinds:
+        policy.enforce(kind_refusal(cluster, operation, content["kind"]))
+    if operation == "start_repair":
+        return _start_repair(actor, cluster, route, content)
+    return _run(actor, cluster, route, str(name), content)
+
+
+def list_permissions(route: Route) -> list[Permission]:
+    """Return all that a route needs."""
+    return [*map(Permission, route.scopes), *filter(None, [] if route.method == "GET" else [RULES[route.id].needs])]
+
+
+def kind_refusal(cluster: ClusterDetail, operation: str, kind: str) -> NoView | None:
+    """Return why the cluster's release lacks a kind of export that has come after the first ones, or None."""
+    since = ROUTES[operation].kinds[kind]["since"]
+    if since == ROUTES[operation].since or not cluster.situation.is_managed:
+        return None
+    return policy.release_refusal(cluster.situation.release, since, f"exports no {kind}")
+
+
+def _check_name(route: Route, name: str) -> None:
+    for noun in ("repair", "delivery"):
+        if f"{{{noun}_id}}" in route.path and not re.fullmatch("[0-9]{1,18}", name):
+            raise InvalidRequest(f"A {noun}’s id is a number.", field=f"{noun}_id")
+    if "{monitor_id}" in route.path and not re.fullmatch("[a-z0-9-]+", name):
+        raise NotFound("This cluster has no such monitor.")
+
+
+def _run(actor: Actor, cluster: ClusterDetail, route: Route, name: str, body: Json) -> Json:
+    call = partial(send, actor, cluster, route, route.fill(quote(name, safe="", errors="replace")), encode(body))
+    if body.get("dry_run") is True and "dry_run" in members_of(route.body):
+        return call()
+    rule = RULES[route.id]
+    known, record = (
+        rule.of_request(body | {"id": name}),
+        partial(audit.record, actor, action=rule.action, target=cluster.row),
+    )
+    # No rollback undoes the request. A database that cannot take the audit event must refuse now.
+    with transaction.atomic():
+        record()
+        transaction.set_rollback(True)
+    try:
+        response = call(is_change=True)
+    except OutcomeUnknown:
+        record(changes={**known, "confirmed": (None, False)})
+        raise
+    record(changes={**known, **rule.of_response(response)})
+    return response
+
+
+def _start_repair(actor: Actor, cluster: ClusterDetail, route: Route, body: Json) -> Json:
+    """Repair in the actor's name. Engines before 1.7.0 only count in a dry run, and refuse a `preview_id`."""
+    wanted = body.get("filter", {})
+    check_filter(cluster.situation.release, wanted, "InstanceFilter")
+    if body.get("preview_id") is None:
+        body.pop("preview_id", None)
+    response = _run(actor, cluster, route, "", body | {"requested_by": actor.label})
+    if body.get("dry_run") and "samples" not in response:
+        has_samples = wanted and response["instance_count"] and Permission.WORKFLOWS_READ in actor.permissions
+        response["samples"] = list_samples(partial(ask, actor, cluster), wanted) if has_samples else []
+        response |= {"conditions": [it.describe() for it in read_conditions(wanted)], "preview_id": None}
+    return response

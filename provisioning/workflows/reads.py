@@ -1,0 +1,30 @@
+"""Reads from a cluster's view."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from urllib.parse import quote, urlencode
+
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.calls import send
+from provisioning.workflows.contract import Json, find_read_route
+from provisioning.workflows.filters import check_filter
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+def ask(
+    actor: Actor, cluster: ClusterDetail, path: str, parameters: Mapping[str, str | Sequence[str]] | None = None
+) -> Json:
+    """Return the view's response. `path` is relative to /view/v1/, with its variable part quoted. One statement.
+
+    Raises:
+        NotPermitted: the actor may not read workflows, or the request needs `variables:read`.
+        InvalidRequest, NotFound, Conflict: the view refused, and the message is its sentence.
+        ViewUnavailable: the cluster has no view, or it cannot be reached now.
+    """
+    actor.require(Permission.WORKFLOWS_READ)
+    route = find_read_route(path)
+    check_filter(cluster.situation.release, parameters or {}, route.query)
+    query = urlencode(parameters or {}, doseq=True, errors="replace")
+    return send(actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{query}" if query else ""))
