@@ -19,11 +19,11 @@ _ONLY = {"stuck": "Stuck cases", "has_returns": "Cases with a return"}
 @view_page("monitors", Permission.VARIABLES_READ)
 def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
     """List the cases, the one with the latest step first."""
-    query, monitor = page.request.GET, page.ask("monitors", monitor_id)
+    query, monitor = page.request.GET, page.query("monitors", monitor_id)
     wanted = {name: query.get(name, "").strip() for name in _FILTERS}
     flags = {name: "true" for name in _ONLY if name == query.get("only")}
-    found = page.ask_part("monitors", monitor_id, "cases", **wanted, **flags, cursor=query.get("cursor"))
-    activities = [] if page.shown_list else page.ask("monitors", monitor_id, "graph")["activities"]
+    found = page.query_part("monitors", monitor_id, "cases", **wanted, **flags, cursor=query.get("cursor"))
+    activities = [] if page.shown_list else page.query("monitors", monitor_id, "graph")["activities"]
     context = {
         "monitor": monitor,
         "found": found,
@@ -40,6 +40,6 @@ def case(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show a case's steps. Its key may be any text, so it is in the query."""
     if not (key := page.request.GET.get("key")):
         raise InvalidRequest("The address has no business key. Choose a case from the monitor’s list.")
-    monitor, steps = page.ask("monitors", monitor_id), page.ask("monitors", monitor_id, "steps", key=key)
+    monitor, steps = page.query("monitors", monitor_id), page.query("monitors", monitor_id, "steps", key=key)
     context = {"monitor": monitor, "case": steps["case"], "timeline": draw_waits(steps["items"])}
     return page.render_list("monitors/case", context, steps)

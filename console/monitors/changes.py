@@ -18,7 +18,7 @@ from tenants.roles import Permission
 @view_page("monitors", Permission.WORKFLOWS_WRITE)
 def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
     """Create a monitor, or with an id change one."""
-    monitor = page.ask("monitors", monitor_id) if monitor_id else {}
+    monitor = page.query("monitors", monitor_id) if monitor_id else {}
     form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor))
     if form.is_valid():
         try:
@@ -38,13 +38,13 @@ def monitor_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
         page.change("delete_monitor", monitor_id)
         messages.success(page.request, "The monitor was deleted.")
         return redirect(page.url("monitors"))
-    return page.render("monitors/delete", {"monitor": page.ask("monitors", monitor_id)})
+    return page.render("monitors/delete", {"monitor": page.query("monitors", monitor_id)})
 
 
 def _offer(page: ViewPage, monitor: Json) -> dict[str, list[tuple[str, str]]]:
     """Return what the cluster has seen, for each of the form's lists."""
-    types, processes = page.ask("event-types")["items"], page.ask("processes")["items"]
-    activities = page.ask("monitors", monitor["id"], "graph")["activities"] if monitor else []
+    types, processes = page.query("event-types")["items"], page.query("processes")["items"]
+    activities = page.query("monitors", monitor["id"], "graph")["activities"] if monitor else []
     return {
         "event_types": sorted((it["type"], it["type"]) for it in types),
         "event_sources": sorted((it["source"], it["source"]) for it in types),

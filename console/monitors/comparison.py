@@ -47,5 +47,5 @@ def model_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 
 def _render(page: ViewPage, monitor_id: str, form: ModelForm) -> HttpResponse:
-    monitor, found = page.ask("monitors", monitor_id), page.ask("monitors", monitor_id, "comparison")
+    monitor, found = page.query("monitors", monitor_id), page.query("monitors", monitor_id, "comparison")
     return page.render("monitors/comparison", {"monitor": monitor, "comparison": found, "form": form}, status_of(form))

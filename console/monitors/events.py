@@ -19,13 +19,13 @@ from tenants.roles import Permission
 def received_events(page: ViewPage) -> HttpResponse:
     """List the events, the newest first."""
     try:
-        types = page.ask("event-types")["items"]
+        types = page.query("event-types")["items"]
     except NoView as error:
         return page.render("monitors/events", {"problem": error.message})
     # A subject is usually a business key.
     filters = ("type", "source", *(["subject"] if Permission.VARIABLES_READ in page.actor.permissions else []))
     wanted = {name: page.request.GET.get(name, "").strip() for name in filters}
-    found = page.ask_part("events", **wanted, cursor=page.request.GET.get("cursor"))
+    found = page.query_part("events", **wanted, cursor=page.request.GET.get("cursor"))
     for event in found["items"]:
         if event.get("data") is not None:
             event["content"] = present_value({"value": json.dumps(event["data"], ensure_ascii=False)})

@@ -21,7 +21,7 @@ _VARIANTS_PER_PAGE = "20"
 def monitor_list(page: ViewPage) -> HttpResponse:
     """Show every monitor with its figures and its graph, or how to begin."""
     try:
-        monitors = page.ask("monitors")["items"]
+        monitors = page.query("monitors")["items"]
     except NoView as error:
         return page.render("monitors/list", {"problem": error.message})
     context: Json = {"event_request": EVENT_REQUEST}
@@ -35,7 +35,7 @@ def monitor_list(page: ViewPage) -> HttpResponse:
 @view_page("monitors")
 def graph(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show a monitor's graph, the same as tables, and its returns. `hide` is a percentage of the cases."""
-    monitor = page.ask("monitors", monitor_id)
+    monitor = page.query("monitors", monitor_id)
     if page.shown_list:
         return page.render_list("monitors/graph", {}, monitor)
     percentage = next((it for it in PERCENTAGES if str(it) == page.request.GET.get("hide")), None)
@@ -51,16 +51,16 @@ def graph(page: ViewPage, monitor_id: str) -> HttpResponse:
 @view_page("monitors")
 def variants(page: ViewPage, monitor_id: str) -> HttpResponse:
     """List a monitor's variants, the most frequent first."""
-    monitor, cursor = page.ask("monitors", monitor_id), page.request.GET.get("cursor")
-    found = page.ask_part("monitors", monitor_id, "variants", limit=_VARIANTS_PER_PAGE, cursor=cursor)
+    monitor, cursor = page.query("monitors", monitor_id), page.request.GET.get("cursor")
+    found = page.query_part("monitors", monitor_id, "variants", limit=_VARIANTS_PER_PAGE, cursor=cursor)
     for variant in found["items"]:
         variant["share"] = variant["case_count"] / max(found["case_count"], 1)
     return page.render_list("monitors/variants", {"monitor": monitor, "found": found}, found)
 
 
 def _show(page: ViewPage, monitor: Json, percentage: int | None = None) -> Json:
-    found = page.ask("monitors", monitor["id"], "graph")
-    frequent = page.ask("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"]
+    found = page.query("monitors", monitor["id"], "graph")
+    frequent = page.query("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"]
     discovery = discover(found, frequent, has_given_ends=bool(monitor["end_activities"]))
     percentage = discovery.readable_percentage if percentage is None else percentage
     drawing = _draw(page, monitor["id"], discovery, percentage) if discovery.activities else None

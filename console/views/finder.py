@@ -116,18 +116,18 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
 
 
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
-    """Yield a cluster's processes and monitors, or the instance with this key. Raises as `workflows.ask`."""
+    """Yield a cluster's processes and monitors, or the instance with this key. Raises as `workflows.query`."""
     cluster_id, name = detail.row.pk, detail.row.name
     if _INSTANCE_KEY.fullmatch(query):
         with suppress(NotFound):
-            workflows.ask(actor, detail, f"instances/{query}")
+            workflows.query(actor, detail, f"instances/{query}")
             yield FinderEntry(f"Instance {query}", name, _url("view_instance", cluster_id, query))
         return
-    for process in workflows.ask(actor, detail, "processes")["items"]:
+    for process in workflows.query(actor, detail, "processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
         yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
     with suppress(NoView):  # its release has no monitors
-        for monitor in workflows.ask(actor, detail, "monitors")["items"]:
+        for monitor in workflows.query(actor, detail, "monitors")["items"]:
             url = _url("view_monitor", cluster_id, monitor["id"])
             yield FinderEntry(monitor["name"], f"Monitor of {name}", url, monitor["id"])
 

@@ -59,7 +59,7 @@ def alert_list(page: ViewPage) -> HttpResponse:
     """Show the page. Mails can be turned off while the view has no answer."""
     context: Json = {"is_subscribed": selectors.gets_alert_mails(page.actor, page.cluster.row.pk)}
     try:
-        context |= _ask_all(page)
+        context |= _query_all(page)
     except ViewUnavailable as error:
         context["problem"] = error.message
     return page.render("alerts", context)
@@ -98,7 +98,7 @@ def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
         page.change("delete_webhook", webhook_id)
         messages.success(page.request, "The webhook was deleted.")
         return redirect(page.url("alerts"))
-    webhook = find_item(page.ask("webhooks")["items"], webhook_id, "webhook")
+    webhook = find_item(page.query("webhooks")["items"], webhook_id, "webhook")
     return page.render("webhook_delete", {"webhook": webhook})
 
 
@@ -118,13 +118,13 @@ def replay(page: ViewPage, delivery_id: int) -> HttpResponse:
     return redirect(f"{page.url('alerts')}#deliveries")
 
 
-def _ask_all(page: ViewPage) -> Json:
-    webhooks, query = page.ask("webhooks")["items"], page.request.GET
+def _query_all(page: ViewPage) -> Json:
+    webhooks, query = page.query("webhooks")["items"], page.request.GET
     for webhook in webhooks:
         webhook["reasons"] = [_REASONS.get(reason, reason) for reason in webhook["reasons"]]
     names = {webhook["id"]: webhook["name"] for webhook in webhooks}
     wanted = {name: query.get(name) for name in ("webhook", "state", "cursor")}
-    deliveries = page.ask_part("deliveries", limit=str(_DELIVERIES_PER_PAGE), **wanted)
+    deliveries = page.query_part("deliveries", limit=str(_DELIVERIES_PER_PAGE), **wanted)
     for row in deliveries["items"]:
         row |= {"webhook_name": names.get(row["webhook_id"], ""), "title": _MESSAGES.get(row["type"], row["type"])}
-    return {"webhooks": webhooks, "deliveries": deliveries, "alerts": page.ask("alerts", limit=str(_LATEST_ALERTS))}
+    return {"webhooks": webhooks, "deliveries": deliveries, "alerts": page.query("alerts", limit=str(_LATEST_ALERTS))}

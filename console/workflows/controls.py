@@ -64,7 +64,7 @@ class LimitsForm(forms.Form):
 @view_page("processes")
 def limits(page: ViewPage) -> HttpResponse:
     """Show the limits, and what uses memory and disk."""
-    answer = page.ask("limits")
+    answer = page.query("limits")
     context = {
         "use": answer["use"],
         "shortages": [_SHORTAGES.get(name, name) for name in answer["shortages"]],
@@ -78,7 +78,7 @@ def limits(page: ViewPage) -> HttpResponse:
 @view_page("processes", Permission.CLUSTERS_DELETE)
 def limits_change(page: ViewPage) -> HttpResponse:
     """Change the limits."""
-    answer = page.ask("limits")
+    answer = page.query("limits")
     form = LimitsForm(page.request.POST if page.request.method == "POST" else None, initial=answer)
     for name, field in form.fields.items():
         field.help_text = f"{field.help_text} Leave it empty for the default, {answer['defaults'][name]:,}."

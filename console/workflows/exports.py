@@ -66,7 +66,7 @@ def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
 
 
 def _ask_exports(page: ViewPage) -> list[Json]:
-    exports: list[Json] = page.ask("exports")["items"]
+    exports: list[Json] = page.query("exports")["items"]
     for export in exports:
         kind, kafka = export["kind"], export["destination"].get("kafka")
         export["title"] = FORMS[kind if kind != "events" else "kafka" if kafka else "webhook"].title

@@ -25,7 +25,7 @@ _TIMELINE_LENGTH = "200"
 def process(page: ViewPage, process_id: str) -> HttpResponse:
     """Show one version's picture and its instances. A refresh leaves the list alone, so that no row moves."""
     version = page.request.GET.get("version", "")
-    shown = page.ask("processes", process_id, version=version)
+    shown = page.query("processes", process_id, version=version)
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
     form = InstanceFilterForm(query, ("version", "cursor"))
@@ -34,7 +34,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     def link(element_id: str) -> str:
         return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
 
-    diagram = page.ask_part("definitions", shown["definition_key"], "diagram")
+    diagram = page.query_part("definitions", shown["definition_key"], "diagram")
     context = {
         "process": shown,
         "diagram": diagram,
@@ -51,7 +51,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 @view_page("instances")
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
-    processes = sorted(page.ask("processes")["items"], key=lambda it: it["name"].casefold())
+    processes = sorted(page.query("processes")["items"], key=lambda it: it["name"].casefold())
     context = _list_instances(page, InstanceFilterForm(page.request.GET, ("cursor",)))
     return page.render_list("instances", context | {"processes": processes}, context["instances"])
 
@@ -63,18 +63,18 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     query = page.request.GET
     # The outcome is read first, so that the page never reports a success that it does not show yet.
     repair = _read_outcome(page, read_key(query["repair"]), key) if query.get("repair") else None
-    shown = page.ask("instances", key)
+    shown = page.query("instances", key)
     timeline, variables = shown["timeline"], shown["variables"]
     if query.get("steps"):
-        timeline = page.ask("instances", key, "timeline", cursor=query["steps"], limit=_TIMELINE_LENGTH)
+        timeline = page.query("instances", key, "timeline", cursor=query["steps"], limit=_TIMELINE_LENGTH)
     if query.get("variables") and variables:
-        variables = page.ask("instances", key, "variables", cursor=query["variables"])
+        variables = page.query("instances", key, "variables", cursor=query["variables"])
     listed = {element["element_id"] for element in timeline["items"]}
 
     def link(element_id: str) -> str:
         return f"#step-{quote(element_id)}" if element_id in listed else ""
 
-    diagram = page.ask_part("definitions", shown["definition_key"], "diagram")
+    diagram = page.query_part("definitions", shown["definition_key"], "diagram")
     endpoint = endpoint_of(page) if variables else ""
     context = {
         "instance": shown,
@@ -96,7 +96,7 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm) -> Json:
     wanted, cursor = form.query, page.request.GET.get("cursor")
     found: Json = {"problem": form.problem, "items": []}
     if not form.problem:
-        found = page.ask_part("instances", **form.to_filter(timezone.now()), cursor=cursor)
+        found = page.query_part("instances", **form.to_filter(timezone.now()), cursor=cursor)
     actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
@@ -127,8 +127,8 @@ def _list_problems(shown: Json) -> list[Json]:
 
 def _read_outcome(page: ViewPage, repair_id: int, key: int) -> Json | None:
     try:
-        repair = page.ask("repairs", repair_id)
+        repair = page.query("repairs", repair_id)
     except NotFound:
         return None  # A saved link outlasts its repair.
-    items = page.ask("repairs", repair_id, "instances", limit="1")["items"]
+    items = page.query("repairs", repair_id, "instances", limit="1")["items"]
     return next((repair | item for item in items if item["instance_key"] == str(key)), None)

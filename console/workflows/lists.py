@@ -12,7 +12,7 @@ from console.workflows.page import Json, ViewPage, view_page
 @view_page("jobs")
 def jobs(page: ViewPage) -> HttpResponse:
     """Show who works on each job type, and list the open jobs."""
-    types = page.ask("job-types")["items"]
+    types = page.query("job-types")["items"]
     context = _read(page, "jobs", "type", "state", "worker", "process", "message")
     return page.render_list("jobs", context | {"types": types}, types, context["found"])
 
@@ -45,9 +45,9 @@ def _render_events(page: ViewPage, name: str, *filters: str) -> HttpResponse:
 
 def _read(page: ViewPage, name: str, *filters: str) -> Json:
     wanted = {it: page.request.GET.get(it, "") for it in filters}
-    processes = page.ask("processes")["items"] if "process" in filters else []
+    processes = page.query("processes")["items"] if "process" in filters else []
     return {
         "wanted": wanted,
         "processes": sorted(processes, key=lambda it: it["name"].casefold()),
-        "found": page.ask_part(name, **wanted, cursor=page.request.GET.get("cursor")),
+        "found": page.query_part(name, **wanted, cursor=page.request.GET.get("cursor")),
     }

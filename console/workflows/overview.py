@@ -19,7 +19,7 @@ _MAX_STALLS = 4
 def overview(page: ViewPage) -> HttpResponse:
     """Render the view's parts of a cluster's overview. That page loads them later, and so never waits for an engine."""
     try:
-        answer = page.ask("overview")
+        answer = page.query("overview")
     except ControlPlaneError as error:
         return page.render("overview_refresh", {"problem": error.message})
     stalls = _add_links(page, answer["stalls"]["items"][:_MAX_STALLS])
@@ -37,10 +37,10 @@ def overview(page: ViewPage) -> HttpResponse:
 @view_page("attention")
 def attention(page: ViewPage) -> HttpResponse:
     """List the stalls with their advice, and the open incidents."""
-    stalls = page.ask("stalls")
+    stalls = page.query("stalls")
     _add_links(page, stalls["items"])
     filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "message", "cursor")}
-    incidents = page.ask_part("incidents", **filters)
+    incidents = page.query_part("incidents", **filters)
     return page.render_list("attention", {"stalls": stalls, "incidents": incidents}, stalls, incidents)
 
 
@@ -48,7 +48,7 @@ def attention(page: ViewPage) -> HttpResponse:
 @view_page("processes")
 def process_list(page: ViewPage) -> HttpResponse:
     """List the deployed processes."""
-    processes = page.ask("processes")["items"]
+    processes = page.query("processes")["items"]
     return page.render_list("processes", {"processes": processes}, processes)
 
 

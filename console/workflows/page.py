@@ -56,11 +56,11 @@ class ViewPage:
         """Whether the engine groups incidents by their error, and filters by messages and keys."""
         return tells_errors_apart(self.cluster.situation.release)
 
-    def ask(self, *path: object, **parameters: Any) -> Json:
+    def query(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)
         given = {name: value for name, value in parameters.items() if value}
-        return self.accept(workflows.ask(self.actor, self.cluster, target, given))
+        return self.accept(workflows.query(self.actor, self.cluster, target, given))
 
     def change(self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None) -> Json:
         """Run an operation of the view's contract, and return its response."""
@@ -72,12 +72,12 @@ class ViewPage:
         self.freshness = self.freshness or parsed.get("view")
         return parsed
 
-    def ask_part(self, *path: object, **parameters: Any) -> Json:
+    def query_part(self, *path: object, **parameters: Any) -> Json:
         """Ask for a part that the page can do without. A refusal becomes the answer's `problem`."""
         try:
-            return self.ask(*path, **parameters)
+            return self.query(*path, **parameters)
         except ControlPlaneError as error:
-            if self.freshness is None and error.http_status not in _BAD_QUESTION:
+            if self.freshness is None and error.http_status not in _BAD_REQUEST:
                 raise
             return {"problem": error.message, "items": []}
 
@@ -110,7 +110,7 @@ class ViewPage:
         return self.render(template, {**context, "fingerprint": fingerprint})
 
 
-_BAD_QUESTION = (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
+_BAD_REQUEST = (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
 
 
 def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_View], _View]:

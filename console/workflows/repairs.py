@@ -24,7 +24,7 @@ from tenants.roles import Permission
 @view_page("attention")
 def repair_list(page: ViewPage) -> HttpResponse:
     """List the repairs, the newest first."""
-    found = page.ask("repairs", cursor=page.request.GET.get("cursor"))
+    found = page.query("repairs", cursor=page.request.GET.get("cursor"))
     return page.render_list("repairs", {"found": found}, found)
 
 
@@ -32,7 +32,7 @@ def repair_list(page: ViewPage) -> HttpResponse:
 @view_page("attention")
 def repair(page: ViewPage, key: int) -> HttpResponse:
     """Show a repair's progress, and its instances with one outcome: the failed ones unless another is asked for."""
-    shown, query = page.ask("repairs", key), page.request.GET
+    shown, query = page.query("repairs", key), page.request.GET
     counts = {state: shown[f"{state}_count"] for state in STATES["outcome"]}
     state = query.get("state") or "failed"
     context = {
@@ -41,7 +41,7 @@ def repair(page: ViewPage, key: int) -> HttpResponse:
         "total": sum(counts.values()),
         "finished": sum(counts.values()) - counts["pending"],
         "state": state,
-        "found": page.ask("repairs", key, "instances", state=state, cursor=query.get("cursor")),
+        "found": page.query("repairs", key, "instances", state=state, cursor=query.get("cursor")),
     }
     return page.render("repair", context)
 
@@ -61,7 +61,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     if action not in FORMS:
         raise NotFound("There is no such kind of repair.")
     query, wanted = page.request.GET, _read_filter(page)
-    instance = page.ask("instances", read_key(query["instance"])) if "instance" in query else None
+    instance = page.query("instances", read_key(query["instance"])) if "instance" in query else None
     now = timezone.now()
     initial = {name: query.get(name, "") for name in ("element", "name", "scope_key")}
     initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
@@ -142,7 +142,7 @@ def _preview(page: ViewPage, action: str, selection: Json) -> Json:
 def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:
     if not stall_id:
         return None
-    found = (it for it in page.ask("stalls")["items"] if it["id"] == stall_id)
+    found = (it for it in page.query("stalls")["items"] if it["id"] == stall_id)
     return next(found, {"summary": "a stall that has ended"})
 
 
@@ -151,7 +151,7 @@ def _read_value(page: ViewPage, instance: Json | None) -> str:
     query = page.request.GET
     if not (instance and instance["variables"] and query.get("scope_key")):
         return ""
-    found = page.ask("instances", instance["key"], "variables", cursor=query.get("variables"))["items"]
+    found = page.query("instances", instance["key"], "variables", cursor=query.get("variables"))["items"]
     named = (it for it in found if (it["name"], it["scope_key"]) == (query.get("name"), query["scope_key"]))
     return next((it["value"] for it in named if not it["is_cut_off"]), "")
 
@@ -161,10 +161,10 @@ def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> Repair
     if not process_id:
         raise InvalidRequest("This repair works within one process. Filter the instances by their process first.")
     current = instance["definition_key"] if instance else wanted.get("definition")
-    process = page.ask("processes", process_id)
+    process = page.query("processes", process_id)
     versions = {it["definition_key"]: it["version"] for it in process["versions"]}
     if current in versions and current != process["definition_key"]:
-        process = page.ask("processes", process_id, version=str(versions[current]))
+        process = page.query("processes", process_id, version=str(versions[current]))
     names = Counter(element["name"] for element in process["elements"].values())
     steps = [
         (element_id, it["name"] if names[it["name"]] == 1 else f"{it['name']} ({element_id})")

@@ -75,7 +75,7 @@ class MessagesForm(EventsForm):
 def source_list(page: ViewPage) -> HttpResponse:
     """Show each source's state, or why the cluster cannot have one."""
     try:
-        sources = page.ask("sources")["items"]
+        sources = page.query("sources")["items"]
     except NoView as error:
         return page.render("sources", {"problem": error.message})
     for rule in filter(None, (source["message"] for source in sources)):
@@ -108,5 +108,5 @@ def source_delete(page: ViewPage, source_id: str) -> HttpResponse:
         page.change("delete_source", source_id)
         messages.success(page.request, "The source was removed.")
         return redirect(page.url("sources"))
-    source = find_item(page.ask("sources")["items"], source_id, "source")
+    source = find_item(page.query("sources")["items"], source_id, "source")
     return page.render("source_delete", {"source": source})

@@ -4,6 +4,6 @@ The view's sentences may quote workflow state. Show an error's message to the ca
 """
 
 from provisioning.workflows.changes import change
-from provisioning.workflows.reads import ask
+from provisioning.workflows.reads import query
 
-__all__ = ["ask", "change"]
+__all__ = ["change", "query"]

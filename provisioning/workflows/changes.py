@@ -18,7 +18,7 @@ from provisioning.workflows.audit_rules import RULES
 from provisioning.workflows.calls import encode, send
 from provisioning.workflows.contract import ROUTES, Json, Route, members_of
 from provisioning.workflows.filters import check_filter, list_samples, read_conditions
-from provisioning.workflows.reads import ask
+from provisioning.workflows.reads import query
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -29,7 +29,7 @@ def change(
 ) -> Json:
     """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
 
-    Raises as `ask`. After `OutcomeUnknown` the transaction has an audit event, and should be committed.
+    Raises as `query`. After `OutcomeUnknown` the transaction has an audit event, and should be committed.
     """
     route, content = ROUTES[operation], dict(body or {})
     for permission in list_permissions(route):
@@ -94,6 +94,6 @@ def _start_repair(actor: Actor, cluster: ClusterDetail, route: Route, body: Json
     response = _run(actor, cluster, route, "", body | {"requested_by": actor.label})
     if body.get("dry_run") and "samples" not in response:
         has_samples = wanted and response["instance_count"] and Permission.WORKFLOWS_READ in actor.permissions
-        response["samples"] = list_samples(partial(ask, actor, cluster), wanted) if has_samples else []
+        response["samples"] = list_samples(partial(query, actor, cluster), wanted) if has_samples else []
         response |= {"conditions": [it.describe() for it in read_conditions(wanted)], "preview_id": None}
     return response

@@ -37,13 +37,13 @@ def read_conditions(wanted: Mapping[str, Any]) -> list[VariableCondition]:
         raise InvalidRequest(str(error), field="variable") from None
 
 
-def list_samples(ask: Callable[..., dict[str, Any]], wanted: Mapping[str, Any]) -> list[dict[str, Any]]:
+def list_samples(query: Callable[..., dict[str, Any]], wanted: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return the oldest running instances that match, each with the variables that the filter names."""
     names = {condition.variable for condition in read_conditions(wanted)}
-    samples = ask("instances", {"state": "active", **wanted, "order": "asc", "limit": _SAMPLES})["items"]
+    samples = query("instances", {"state": "active", **wanted, "order": "asc", "limit": _SAMPLES})["items"]
     for sample in samples:
         # So many values of the largest size fit into one answer.
-        variables = ask(f"instances/{sample['key']}/variables", {"limit": 50})["items"] if names else []
+        variables = query(f"instances/{sample['key']}/variables", {"limit": 50})["items"] if names else []
         sample["variables"] = [
             {"name": it["name"], "value": it["value"][:_MAX_VALUE_LENGTH]} for it in variables if it["name"] in names
         ]

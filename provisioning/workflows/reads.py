@@ -13,7 +13,7 @@ from tenants.actor import Actor
 from tenants.roles import Permission
 
 
-def ask(
+def query(
     actor: Actor, cluster: ClusterDetail, path: str, parameters: Mapping[str, str | Sequence[str]] | None = None
 ) -> Json:
     """Return the view's response. `path` is relative to /view/v1/, with its variable part quoted. One statement.
@@ -26,5 +26,5 @@ def ask(
     actor.require(Permission.WORKFLOWS_READ)
     route = find_read_route(path)
     check_filter(cluster.situation.release, parameters or {}, route.query)
-    query = urlencode(parameters or {}, doseq=True, errors="replace")
-    return send(actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{query}" if query else ""))
+    encoded = urlencode(parameters or {}, doseq=True, errors="replace")
+    return send(actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else ""))

@@ -7,7 +7,7 @@ import logging
 import secrets
 from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Collection, Sequence
 
+    from flowplane_engine.alerts.schemas import Alert
     from flowplane_engine.alerts.webhooks import Webhook
     from flowplane_engine.outbound.https import HttpsClient
 
@@ -71,7 +72,7 @@ class Deliveries:
         self._client: HttpsClient | None = None
         self._has_work: dict[str, asyncio.Event] = {}
 
-    def add(self, webhook: Webhook, kind: str, time: int, alert: dict[str, Any] | None = None) -> int:
+    def add(self, webhook: Webhook, kind: str, time: int, alert: Alert | None = None) -> int:
         """Queue a message about something that happened at this time, and return the delivery's id."""
         data = {"webhook": {"id": webhook.id, "name": webhook.name}, "alert": alert}
         body = msgspec.json.encode({"type": kind, "timestamp": to_datetime(time), "data": data})

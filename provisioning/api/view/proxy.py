@@ -61,7 +61,7 @@ def _make_handler(route: Route) -> Callable[..., Response]:
         if route.method == "GET":
             for permission in list_permissions(route):
                 self.actor.require(permission)
-            return Response(workflows.ask(self.actor, cluster, route.fill(quote(name, safe="")), self.query))
+            return Response(workflows.query(self.actor, cluster, route.fill(quote(name, safe="")), self.query))
         result = workflows.change(self.actor, cluster, route.id, name, read_content(route, request) | self.query)
         if self.query.get("dry_run"):
             return Response(result)

@@ -159,7 +159,7 @@ def test_an_operator_cannot_ask(rf, alice, cluster, view):
     request = rf.get("/operator/")
     request.user = make_user(is_staff=True, is_superuser=True)
     with pytest.raises(NotPermitted):
-        workflows.ask(operator_of(request), selectors.cluster(alice.actor, cluster.pk), "overview")
+        workflows.query(operator_of(request), selectors.cluster(alice.actor, cluster.pk), "overview")
 
 
 def test_the_token_is_short_lived_and_opens_only_this_view(acorn, alice, charlie, cluster, view, view_engine):
@@ -175,9 +175,9 @@ def test_the_token_is_short_lived_and_opens_only_this_view(acorn, alice, charlie
 
 def test_a_question_takes_one_statement(alice, cluster, view):
     detail = selectors.cluster(alice.actor, cluster.pk)
-    workflows.ask(alice.actor, detail, "stalls")  # the first call loads the private key
+    workflows.query(alice.actor, detail, "stalls")  # the first call loads the private key
     with CaptureQueriesContext(connection) as statements:
-        workflows.ask(alice.actor, detail, "stalls")
+        workflows.query(alice.actor, detail, "stalls")
     assert len(statements) == 1
 
 
