@@ -24,7 +24,7 @@ from provisioning.domain.enums import (
     Phase,
     StepState,
 )
-from provisioning.domain.spec import version_order
+from provisioning.domain.releases import version_order
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import InMaintenance
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from console.labels import Label
 from provisioning.domain.enums import ConditionType, Phase, is_true
-from provisioning.domain.spec import lists_nodes
+from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
 
 _RUNNING = Label("Running", "runs")
@@ -36,7 +36,7 @@ def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None
 
     A release that cannot be asked has no table.
     """
-    if not lists_nodes(cluster.row.release_id):
+    if not supports(cluster.row.release_id, Feature.NODE_LIST):
         return None
     numbers, partitions = range(cluster.row.size.nodes), range(1, cluster.row.partitions + 1)
     if leadership is None:

@@ -35,8 +35,9 @@ from provisioning.domain.enums import (
     label_of,
 )
 from provisioning.domain.placement import LABEL, RegionCapacity
+from provisioning.domain.releases import MANAGED_PATTERN, is_managed
 from provisioning.domain.situation import is_observe_only
-from provisioning.domain.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
+from provisioning.domain.spec import Gateway, Lifecycle
 from tenants.models import Audience, Membership, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet
@@ -169,7 +170,7 @@ class Release(models.Model):
 
     version = models.CharField(primary_key=True, max_length=20)
     licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
-    # This has no effect: `spec.serves_rest` knows it from the version.
+    # This has no effect: `releases.supports` knows it from the version.
     serves_rest = models.BooleanField(default=False, db_default=False, editable=False)
     upgrades_from = ArrayField(models.CharField(max_length=20), default=list, blank=True)
     rolls_from = ArrayField(
@@ -193,7 +194,7 @@ class Release(models.Model):
 
     @property
     def is_managed(self) -> bool:
-        """Whether Flowplane runs this release; see `spec.is_managed`."""
+        """Whether Flowplane runs this release; see `releases.is_managed`."""
         return is_managed(self.version)
 
 
@@ -209,8 +210,8 @@ class Channel(models.Model):
         return self.name
 
 
-# `spec.is_managed` as a filter for clusters and backups.
-IS_MANAGED = Q(release__version__startswith=MANAGED_RELEASES)
+# `releases.is_managed` as a filter for clusters and backups.
+IS_MANAGED = Q(release__version__regex=MANAGED_PATTERN)
 
 # Clusters that may still read their `data_source` from the store.
 IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False)
@@ -224,7 +225,7 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         return self.filter(deleted_at=None)
 
     def managed(self) -> ClusterQuerySet:
-        """Return clusters on Flowplane's own engine; see `spec.is_managed`."""
+        """Return clusters on Flowplane's own engine; see `releases.is_managed`."""
         return self.live().filter(IS_MANAGED)
 
     def named(self) -> ClusterQuerySet:
@@ -378,7 +379,7 @@ class Cluster(OwnedByOrganization):
         verbose_name="restore test of backup",
     )
 
-    # The former engine (see `spec.is_managed`). Its release is recorded here once `release` names the new engine's.
+    # The former engine (see `releases.is_managed`). Its release is recorded here once `release` names the new engine's.
     former_engine_release = models.CharField(max_length=20, default="", db_default="", blank=True)
     former_engine_state = models.CharField(
         max_length=12, choices=[(s.value, s.value) for s in FormerState], default="", db_default="", blank=True

@@ -21,7 +21,7 @@ from django.db.models import Field, Model
 from django.db.models.expressions import DatabaseDefault
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
-from provisioning.domain.spec import MANAGED_RELEASES
+from provisioning.domain.releases import MANAGED_PATTERN
 
 # A cluster is quarantined after this many consecutive worker crashes.
 MAX_WORKER_CRASHES = 3
@@ -192,9 +192,9 @@ LEFT JOIN LATERAL (
 ) AS drill ON true
 ORDER BY cluster.created_at DESC, cluster.id DESC
 """
-_IS_MANAGED = f"starts_with(release_id, '{MANAGED_RELEASES}')"
+_IS_MANAGED = f"(release_id ~ '{MANAGED_PATTERN}')"
 # The former engine's backups do not protect a cluster that has moved to the new one.
-_ENGINES = {"is_own_backup": _IS_MANAGED, "is_managed": f"starts_with(cluster.release_id, '{MANAGED_RELEASES}')"}
+_ENGINES = {"is_own_backup": _IS_MANAGED, "is_managed": f"(cluster.release_id ~ '{MANAGED_PATTERN}')"}
 # A restore test's copy on a former engine is listed, because only its owner can delete it.
 _LISTED = f"(drill_of_id IS NULL OR NOT {_IS_MANAGED})"
 _NEWEST_FIRST = _LISTED + " {after} ORDER BY created_at DESC, id DESC LIMIT {limit}"

@@ -1,6 +1,6 @@
 """The engine's release that Flowplane brings, the one before it, and later ones that tests make from its code."""
 
-from provisioning.domain.catalogue import CURRENT_RELEASE, RELEASES
+from provisioning.domain.releases import CURRENT_RELEASE, RELEASES
 
 __all__ = ["BROKEN_RELEASE", "CURRENT_RELEASE", "LATER_RELEASE", "PREVIOUS_COMMIT", "PREVIOUS_RELEASE", "patch_release"]
 

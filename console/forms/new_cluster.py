@@ -14,7 +14,8 @@ from console.labels import (
     STAGE_LABELS,
 )
 from provisioning import policy
-from provisioning.domain.spec import ClusterRequest, version_order
+from provisioning.domain.releases import version_order
+from provisioning.domain.spec import ClusterRequest
 from provisioning.selectors import BackupDetail, PointInTime, downgrades_of
 from tenants.naming import MAX_NAME_LENGTH
 

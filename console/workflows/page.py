@@ -20,7 +20,7 @@ from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from provisioning import selectors, workflows
-from provisioning.domain.spec import has_limits
+from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting
 from provisioning.workflows.filters import tells_errors_apart
@@ -91,7 +91,7 @@ class ViewPage:
         shared = {
             "cluster": self.cluster,
             "cluster_id": self.cluster.row.pk,
-            "has_limits": has_limits(self.cluster.situation.release),
+            "has_limits": supports(self.cluster.situation.release, Feature.LIMITS),
             "tab": self.tab,
             "freshness": self.freshness,
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",

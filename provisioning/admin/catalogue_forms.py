@@ -9,15 +9,8 @@ from __future__ import annotations
 from typing import ClassVar
 
 from provisioning.domain import layouts
-from provisioning.domain.catalogue import (
-    DNS_LABEL,
-    INVALID_DOMAIN_MESSAGE,
-    SIZE_RANGES,
-    VERSION,
-    data_format_of,
-    is_domain,
-)
-from provisioning.domain.spec import is_managed, version_order
+from provisioning.domain.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, is_domain
+from provisioning.domain.releases import MANAGED_MAJORS, data_format_of, is_managed, version_order
 from provisioning.models import Channel, Cluster, Region, Release
 from tenants.admin.base import ChangeForm
 
@@ -94,7 +87,9 @@ class ReleaseForm(AvailabilityForm):
         version = self.value_of("version")
         if self.must_check("version") and not (is_managed(version) and VERSION.fullmatch(version)):
             self.refuse(
-                "version", "Give a release of Flowplane’s engine: three numbers that begin with 1, such as 1.2.1."
+                "version",
+                "Give a release of Flowplane’s engine: three numbers that begin with "
+                f"{MANAGED_MAJORS[0]} to {MANAGED_MAJORS[-1]}, such as 1.2.1.",
             )
         if self.changes("upgrades_from"):
             self._check_upgrades(version)

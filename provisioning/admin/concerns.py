@@ -22,7 +22,8 @@ from provisioning.domain.enums import (
     StepState,
     label_of,
 )
-from provisioning.domain.spec import Lifecycle, version_order
+from provisioning.domain.releases import version_order
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Channel, Cluster, ClusterQuerySet, Operation, OperationStep, Release
 
 

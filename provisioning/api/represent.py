@@ -9,7 +9,8 @@ from typing import Any
 
 from billing.api.prices import PriceRuleSchema
 from provisioning.domain.enums import STEP_TITLES, Stage
-from provisioning.domain.spec import Gateway, serves_rest
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Gateway
 from provisioning.policy import format_instant
 from provisioning.selectors import (
     BackupDetail,
@@ -262,7 +263,7 @@ def catalogue(options: Catalogue, offers: SizeOffers) -> dict[str, Any]:
                         "downgrades_to": release.downgrades_to,
                         "licence": release.licence,
                         "licence_allows": "Any stage and any use.",
-                        "serves_rest": serves_rest(release.version),
+                        "serves_rest": supports(release.version, Feature.REST),
                     }
                     for release in channel.releases.all()
                 ],

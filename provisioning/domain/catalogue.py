@@ -1,4 +1,4 @@
-"""The initial releases, channels, sizes and region of an installation, and their limits. Pure.
+"""The initial channels, sizes and region of an installation, and their limits. Pure.
 
 `manage.py bootstrap` inserts them. After that, operators edit the rows.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from provisioning.domain.spec import version_order
+from provisioning.domain.releases import CURRENT_RELEASE
 
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
 # memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
@@ -31,17 +31,6 @@ def is_domain(text: str) -> bool:
     """Return whether this name can have subdomains for clusters. An IP address cannot."""
     labels = text.split(".")
     return all(DNS_LABEL.fullmatch(label) for label in labels) and not labels[-1].isdigit()
-
-
-@dataclass(frozen=True, slots=True)
-class ReleaseEntry:
-    """An engine release, the earlier releases whose data it can read, and those that can read its data."""
-
-    version: str
-    upgrades_from: tuple[str, ...] = ()
-    rolls_from: tuple[str, ...] = ()
-    downgrades_to: tuple[str, ...] = ()
-    is_offered: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,49 +73,6 @@ class RegionEntry:
 
 # The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
 DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
-
-# Flowplane brings only the newest release's program. Earlier ones stay known, so that their clusters can be adopted.
-RELEASES = (
-    ReleaseEntry("1.0.0", is_offered=False),
-    ReleaseEntry("1.1.0", upgrades_from=("1.0.0",), is_offered=False),
-    ReleaseEntry("1.2.0", upgrades_from=("1.0.0", "1.1.0"), rolls_from=("1.1.0",), is_offered=False),
-    ReleaseEntry("1.3.0", upgrades_from=("1.0.0", "1.1.0", "1.2.0"), rolls_from=("1.1.0", "1.2.0"), is_offered=False),
-    ReleaseEntry(
-        "1.4.0",
-        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0"),
-        rolls_from=("1.1.0", "1.2.0", "1.3.0"),
-        downgrades_to=("1.3.0",),
-        is_offered=False,
-    ),
-    ReleaseEntry(
-        "1.5.0",
-        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0"),
-        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0"),
-        downgrades_to=("1.3.0", "1.4.0"),
-        is_offered=False,
-    ),
-    ReleaseEntry(
-        "1.6.0",
-        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
-        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"),
-        downgrades_to=("1.3.0", "1.4.0", "1.5.0"),
-        is_offered=False,
-    ),
-    ReleaseEntry(
-        "1.7.0",
-        upgrades_from=("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
-        rolls_from=("1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"),
-    ),
-)
-CURRENT_RELEASE = RELEASES[-1].version
-# The releases that brought a data format. docs/engine.md has the same list.
-FORMAT_RELEASES = ("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.7.0")
-
-
-def data_format_of(version: str) -> int:
-    """Return the highest known data format that a release can write. A release after this Flowplane may have more."""
-    return sum(version_order(first)[0] <= version_order(version)[0] for first in FORMAT_RELEASES)
-
 
 CHANNELS = (
     ChannelEntry("stable", "Stable", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, is_managed, supports
+
 MAX_PARTITIONS = 32
 REPLICATION_FACTORS = (1, 3, 5)
-
-# These releases ignore the settings of a larger layout, so each node would run as a separate engine.
-_SINGLE_NODE_RELEASES = "1.0."
 
 
 class Layout(Protocol):
@@ -41,6 +40,9 @@ def broken_rules(*, nodes: int, partitions: int, replication_factor: int) -> dic
 def refusal_reason(layout: Layout, release: str = "") -> str:
     """Return why the engine cannot run this layout, or "". With a `release`, that release must be able to."""
     rules = broken_rules(nodes=layout.nodes, partitions=layout.partitions, replication_factor=layout.replication_factor)
-    if not rules and release.startswith(_SINGLE_NODE_RELEASES) and (layout.nodes, layout.partitions) != (1, 1):
-        return f"Release {release} runs only one node with one partition. More need release 1.1.0 or later."
+    # Such a release ignores the settings of a larger layout, so each node would run as a separate engine.
+    is_single_node = is_managed(release) and not supports(release, Feature.REPLICATION)
+    if not rules and is_single_node and (layout.nodes, layout.partitions) != (1, 1):
+        first = FIRST_RELEASE_WITH[Feature.REPLICATION]
+        return f"Release {release} runs only one node with one partition. More need release {first} or later."
     return " ".join(rules.values())

@@ -15,7 +15,8 @@ from provisioning.domain.enums import (
     PauseReason,
     StepKind,
 )
-from provisioning.domain.spec import Lifecycle, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Lifecycle
 
 
 def is_observe_only(release: str, former_state: FormerState) -> bool:

@@ -5,12 +5,13 @@ Pure: no Django, no clock, no input or output.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
+
+from provisioning.domain.releases import Feature, supports
 
 # A node writes a snapshot when it stops. After this time it is killed, which loses no data.
 STOP_GRACE_SECONDS = 30.0
@@ -49,73 +50,6 @@ class TaskState(StrEnum):
     RUNNING = "running"
     DONE = "done"
     FAILED = "failed"
-
-
-# Versions of Flowplane's own engine begin with this.
-MANAGED_RELEASES = "1."
-
-
-def is_managed(release: str) -> bool:
-    """Return whether Flowplane runs this engine release: its own engine's, which are numbered 1.x.
-
-    Every other release (8.x, or one that is not known) is of an engine that Flowplane ran in the past: a former engine.
-    Flowplane never starts or changes one. It stops or deletes one only when its owner requests that.
-    """
-    return release.startswith(MANAGED_RELEASES)
-
-
-def version_order(version: str) -> tuple[list[int], bool, list[str]]:
-    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
-    numbers, _, suffix = version.partition("-")
-    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
-    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
-
-
-FIRST_ARCHIVING_RELEASE = "1.2.0"
-FIRST_VIEW_RELEASE = "1.4.0"
-FIRST_EXPORTING_RELEASE = "1.5.0"
-FIRST_EVENTS_RELEASE = "1.6.0"
-FIRST_LIMITS_RELEASE = "1.7.0"
-
-
-def can_archive(release: str) -> bool:
-    """Return whether this engine release can archive its log. Earlier releases would ignore the setting."""
-    return is_managed(release) and not release.startswith(("1.0.", "1.1."))
-
-
-def serves_rest(release: str) -> bool:
-    """Return whether this release of Flowplane's engine serves REST, which it does from 1.3.0 on."""
-    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2."))
-
-
-def has_view(release: str) -> bool:
-    """Return whether node 0 runs the view in a child process, which it does from 1.4.0 on."""
-    return is_managed(release) and not release.startswith(("1.0.", "1.1.", "1.2.", "1.3."))
-
-
-def can_export(release: str) -> bool:
-    """Return whether the view has exports, which it does from 1.5.0 on."""
-    return has_view(release) and not release.startswith("1.4.")
-
-
-def takes_events(release: str) -> bool:
-    """Return whether the view takes outside events and has monitors, which it does from 1.6.0 on."""
-    return can_export(release) and not release.startswith("1.5.")
-
-
-def has_limits(release: str) -> bool:
-    """Return whether the engine has adjustable limits and can pause a process, which it does from 1.7.0 on."""
-    return takes_events(release) and not release.startswith("1.6.")
-
-
-def confirms_archive(release: str) -> bool:
-    """Return whether a node says if its archive is current, which it does from 1.7.0 on."""
-    return takes_events(release) and not release.startswith("1.6.")
-
-
-def lists_nodes(release: str) -> bool:
-    """Return whether a token for the view may ask for the nodes, which came with the exports."""
-    return can_export(release)
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,7 +171,8 @@ class Endpoint:
 
         A client may reach any node, so a cluster in a rolling upgrade has REST only once all of them serve it.
         """
-        return cls(address, f"https://{address}" if releases and all(map(serves_rest, releases)) else "")
+        serves_rest = releases and all(supports(release, Feature.REST) for release in releases)
+        return cls(address, f"https://{address}" if serves_rest else "")
 
 
 @dataclass(frozen=True, slots=True)

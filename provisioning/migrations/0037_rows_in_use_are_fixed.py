@@ -8,7 +8,7 @@ SECURITY DEFINER SET search_path = pg_catalog, public AS $$
 BEGIN
     IF EXISTS (
         SELECT FROM provisioning_cluster
-        WHERE OLD.slug IN (plan_type_id, previous_size_id) AND deleted_at IS NULL AND starts_with(release_id, '1.')
+        WHERE OLD.slug IN (plan_type_id, previous_size_id) AND deleted_at IS NULL AND release_id ~ '^[1-7][.]'
     ) THEN
         RAISE check_violation USING MESSAGE = 'Clusters use the size ' || OLD.slug || '. Add another size instead.';
     END IF;

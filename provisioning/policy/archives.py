@@ -5,8 +5,9 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from enum import StrEnum, auto
 
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Deletion, Situation
-from provisioning.domain.spec import FIRST_ARCHIVING_RELEASE, Lifecycle, can_archive
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import NoArchive, TimeNotRestorable, UnsupportedChange
 
 MAX_ARCHIVE_DAYS = 35
@@ -39,9 +40,10 @@ _EXPLANATIONS = {
 
 def archiving_refusal(release: str, *, has_store: bool, advice: str) -> UnsupportedChange | NoArchive | None:
     """Return why a cluster on this release cannot archive its log, or None. `advice` says how to change the release."""
-    if not can_archive(release):
+    if not supports(release, Feature.LOG_ARCHIVE):
         return UnsupportedChange(
-            f"Point-in-time recovery needs release {FIRST_ARCHIVING_RELEASE} or later, not {release}. {advice}",
+            f"Point-in-time recovery needs release {FIRST_RELEASE_WITH[Feature.LOG_ARCHIVE]} or later, "
+            f"not {release}. {advice}",
             field="archive_days",
         )
     return None if has_store else _no_store(field="archive_days")

@@ -6,8 +6,8 @@ from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import BackupState
+from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import BackupSituation
-from provisioning.domain.spec import is_managed
 from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress
 from provisioning.policy.actions import PAUSED_SECONDS
 from tenants.roles import Permission

@@ -7,8 +7,9 @@ from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import FormerState, OperationKind, label_of
+from provisioning.domain.releases import version_order
 from provisioning.domain.situation import Deletion, Situation
-from provisioning.domain.spec import Lifecycle, version_order
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
     DeletionProtected,

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
+from provisioning.domain.releases import is_at_least, is_managed
 from provisioning.domain.situation import Deletion, Situation
-from provisioning.domain.spec import (
-    Lifecycle,
-)
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 
 
@@ -30,6 +29,7 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, since: str, lack: 
 
 def release_refusal(release: str, since: str, lack: str) -> NoView | None:
     """Return a refusal if the release is older than `since`. `lack` says what it misses, as in "has no view"."""
-    if release >= since:
+    # `view_refusal` has better advice for a former engine.
+    if is_at_least(release, since) or not is_managed(release):
         return None
     return NoView(f"Engine release {release} {lack}. Upgrade the cluster to {since} or later.")

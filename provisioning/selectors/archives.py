@@ -19,8 +19,8 @@ from common.errors import NotFound, Permanent, Temporary
 from provisioning import executor, policy
 from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.manifests import MILLISECOND
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.situation import Situation
-from provisioning.domain.spec import confirms_archive
 from provisioning.errors import BackupNotUsable
 from provisioning.models import Cluster
 from provisioning.policy import TimeProblem
@@ -154,7 +154,7 @@ def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> Restor
     An idle engine rarely writes one, so the store alone cannot tell it from an engine whose archive lags.
     """
     situation = source.situation
-    if not confirms_archive(situation.release) or not situation.is_available or situation.rollout:
+    if not supports(situation.release, Feature.ARCHIVE_STATUS) or not situation.is_available or situation.rollout:
         return None
     if not (ends := (ask_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
         return None

@@ -17,10 +17,8 @@ from provisioning.domain.enums import (
     OperationKind,
     OperationState,
 )
+from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import BackupSituation
-from provisioning.domain.spec import (
-    is_managed,
-)
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from tenants.actor import Actor
 from tenants.paging import Page, Slice, slice_newest_first

@@ -25,12 +25,9 @@ from provisioning.domain.enums import (
     is_true,
     summarize,
 )
+from provisioning.domain.releases import is_managed, version_order
 from provisioning.domain.situation import Situation
-from provisioning.domain.spec import (
-    Lifecycle,
-    is_managed,
-    version_order,
-)
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import Backup, Cluster, Region, Size
 from provisioning.selectors.desired_state import host_name_of
@@ -100,7 +97,7 @@ class ClusterDetail:
 
     @property
     def is_managed(self) -> bool:
-        """Whether it is on Flowplane's own engine; see `spec.is_managed`."""
+        """Whether it is on Flowplane's own engine; see `releases.is_managed`."""
         return is_managed(self.row.release_id)
 
     @property

@@ -10,6 +10,7 @@ from provisioning.domain.enums import (
     ConditionType,
     is_true,
 )
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
@@ -21,7 +22,6 @@ from provisioning.domain.spec import (
     ObservedCluster,
     ObservedNode,
     ReleaseState,
-    can_archive,
 )
 from provisioning.models import Backup, Cluster, Release
 
@@ -69,7 +69,7 @@ def desired_of(
         gateway=Gateway(row.size.gateway),
         manifest=manifest_of(row),
         requires_data=row.requires_data,
-        archives_log=row.archive_days > 0 and can_archive(release.version),
+        archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
     )
 
 

@@ -8,9 +8,7 @@ from dataclasses import dataclass
 from django.db.models import Prefetch, Q
 
 from provisioning.domain import layouts, placement
-from provisioning.domain.spec import (
-    MANAGED_RELEASES,
-)
+from provisioning.domain.releases import MANAGED_PATTERN
 from provisioning.models import Channel, Cluster, Region, Release, Size
 
 
@@ -29,7 +27,7 @@ def catalogue() -> Catalogue:
     open_regions = [region for region in regions() if not placement.refusal_reason(region.capacity)]
     sizes = Size.objects.filter(is_offered=True).order_by("nodes", "memory_mib", "slug")
     supported = [size for size in sizes if not layouts.refusal_reason(size)]
-    releases = Release.objects.filter(is_offered=True, version__startswith=MANAGED_RELEASES)
+    releases = Release.objects.filter(is_offered=True, version__regex=MANAGED_PATTERN)
     installed = releases
     if open_regions and all(region.installed_releases is not None for region in open_regions):
         installed = releases.filter(pk__in={it for region in open_regions for it in region.installed_releases or ()})

@@ -20,6 +20,7 @@ from provisioning.domain.enums import (
     StepKind,
     StepState,
 )
+from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import (
     BackupSituation,
     Deletion,
@@ -29,7 +30,7 @@ from provisioning.domain.situation import (
     Rollout,
     Situation,
 )
-from provisioning.domain.spec import Lifecycle, is_managed
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
 from tenants.db_time import database_now
 

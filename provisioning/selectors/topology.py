@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provisioning.domain.spec import lists_nodes
+from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
 from provisioning.selectors.nodes import ask_any_node
 from tenants.actor import Actor
@@ -12,5 +12,5 @@ from tenants.roles import Permission
 def leadership_of(actor: Actor, cluster: ClusterDetail) -> dict[int, set[int]] | None:
     """Return the partitions that each running node leads, or None if the engine cannot tell. One statement."""
     actor.require(Permission.CLUSTERS_READ)
-    answer = ask_any_node(actor, cluster.row, "nodes") if lists_nodes(cluster.row.release_id) else None
+    answer = ask_any_node(actor, cluster.row, "nodes") if supports(cluster.row.release_id, Feature.NODE_LIST) else None
     return {node["id"]: set(node["leads"]) for node in answer["items"]} if answer else None

@@ -16,7 +16,8 @@ from billing import entitlements
 from common.errors import Temporary
 from provisioning import policy, selectors, trust
 from provisioning.domain import envfile
-from provisioning.domain.spec import Endpoint, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Endpoint
 from provisioning.errors import NoEndpointYet
 from provisioning.models import Cluster
 from tenants import selectors as tenancy_read

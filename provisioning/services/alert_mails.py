@@ -15,7 +15,8 @@ from django.db.models.functions import Now
 
 from common.errors import NotPermitted
 from provisioning import selectors
-from provisioning.domain.spec import Lifecycle, has_view
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import AlertSubscription, Cluster, Release
 from tenants import audit, mail
 from tenants import services as tenancy
@@ -100,7 +101,9 @@ def _kind_of(attention: int) -> MailKind:
 def _active() -> QuerySet[AlertSubscription]:
     """Return the subscriptions to running clusters with a view, of members who may still see their workflows."""
     return AlertSubscription.objects.filter(
-        cluster__release__in=[version for version in Release.objects.values_list("pk", flat=True) if has_view(version)],
+        cluster__release__in=[
+            version for version in Release.objects.values_list("pk", flat=True) if supports(version, Feature.VIEW)
+        ],
         cluster__lifecycle=Lifecycle.RUNNING,
         cluster__deleted_at=None,
         membership__role__in=_READERS,

@@ -14,7 +14,7 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind
-from provisioning.domain.spec import is_managed
+from provisioning.domain.releases import is_managed
 from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage

@@ -10,7 +10,7 @@ from django.db.models.functions import Now
 
 from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
-from provisioning.domain.spec import has_view
+from provisioning.domain.releases import Feature, supports
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.validation import Changes
@@ -58,9 +58,9 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
             count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
             return Losses(_describe_backups(count, "with the cluster"), count)
-        case OperationKind.DELETE if has_view(row.release_id):
+        case OperationKind.DELETE if supports(row.release_id, Feature.VIEW):
             return Losses((_DELETION_WARNING,))
-        case OperationKind.RESTORE_BACKUP if has_view(row.release_id) and row.is_rolling_out:
+        case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
             return Losses(RESTORE_WARNINGS)
         case OperationKind.CREATE if row.data_source_id is not None:
             return Losses(COPY_WARNINGS)

@@ -15,7 +15,8 @@ from common.errors import Conflict, NotFound
 from provisioning import policy
 from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
-from provisioning.domain.spec import Lifecycle, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Orphan, Region, Release, Size
 from tenants import audit

@@ -16,7 +16,7 @@ from provisioning.domain.enums import (
     OperationKind,
     StepKind,
 )
-from provisioning.domain.spec import is_managed
+from provisioning.domain.releases import is_managed
 from provisioning.models import Backup, Operation
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup

@@ -10,7 +10,8 @@ from uuid import UUID
 from provisioning import selectors as read
 from provisioning import sql
 from provisioning.domain import placement
-from provisioning.domain.spec import ClusterRequest, version_order
+from provisioning.domain.releases import version_order
+from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
 

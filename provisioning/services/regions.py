@@ -15,7 +15,8 @@ from common.errors import Conflict
 from provisioning import selectors as read
 from provisioning.domain import placement
 from provisioning.domain.enums import BackupState, Phase, label_of
-from provisioning.domain.spec import Lifecycle, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Backup, Cluster, Region
 from provisioning.services import drills
 from provisioning.services.losses import NOT_COPIED

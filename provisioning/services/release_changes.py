@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.domain.catalogue import data_format_of
 from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
-from provisioning.domain.spec import Lifecycle, version_order
+from provisioning.domain.releases import data_format_of, version_order
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import UnsupportedChange
 from provisioning.models import Cluster, Release
 from provisioning.services import rollouts

@@ -28,7 +28,7 @@ from provisioning.domain.enums import (
     OrphanState,
     is_true,
 )
-from provisioning.domain.spec import can_archive
+from provisioning.domain.releases import Feature, supports
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
 from provisioning.services import deletion_reports, orphans, stale_database, store_usage
 from tenants.db_time import database_now
@@ -114,7 +114,9 @@ def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
     removals = list(_removals_of(row).values_list("kind", flat=True)) if is_gone else []
     # After a forced deletion, the engine runs until its region can remove it.
     has_engine = not is_gone or OrphanKind.CLUSTER in removals
-    is_switching_off = not is_gone and not row.archive_days and can_archive(row.release_id) and _is_changing(row)
+    is_switching_off = (
+        not is_gone and not row.archive_days and supports(row.release_id, Feature.LOG_ARCHIVE) and _is_changing(row)
+    )
     points_from: datetime | None
     if row.archive_days:
         points_from = now - timedelta(days=row.archive_days) - RETENTION_MARGIN
@@ -134,7 +136,9 @@ def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
         row=row,
         rules=rules,
         completed=frozenset(
-            number for number, state, release, _ in backups if state == BackupState.COMPLETED and can_archive(release)
+            number
+            for number, state, release, _ in backups
+            if state == BackupState.COMPLETED and supports(release, Feature.LOG_ARCHIVE)
         ),
         has_backups=bool(states & {BackupState.COMPLETED, BackupState.REMOVING}) or rules.is_backing_up,
         is_waiting=rules.is_backing_up or is_switching_off,

@@ -7,7 +7,7 @@ from typing import Any
 
 from common.errors import InvalidRequest
 from provisioning import policy
-from provisioning.domain.spec import has_limits
+from provisioning.domain.releases import Feature, supports
 from provisioning.workflows.conditions import InvalidCondition, VariableCondition, parse_condition
 from provisioning.workflows.contract import members_of
 
@@ -17,7 +17,7 @@ _MAX_VALUE_LENGTH = 200
 
 def tells_errors_apart(release: str) -> bool:
     """Return whether this engine release groups incidents by their error, and filters by messages and keys."""
-    return has_limits(release)
+    return supports(release, Feature.LIMITS)
 
 
 def check_filter(release: str, wanted: Mapping[str, Any], request: str) -> None:

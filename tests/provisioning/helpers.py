@@ -17,7 +17,9 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning import reconciler, selectors, services
 from provisioning.domain.enums import OPEN_STATES, BackupState
+from provisioning.domain.releases import RELEASES
 from provisioning.models import Backup, Cluster, Operation
+from provisioning.services.new_releases import add_releases
 from tenants.actor import Actor, PrincipalKind
 from tests.factories import Person
 from tests.provisioning.conftest import use_system_role
@@ -113,12 +115,13 @@ CATALOGUE_MIGRATIONS = (
 
 
 def migrate_catalogue(*names: str) -> None:
-    """Run the catalogue's data migrations again, or only the named ones, with their historical models."""
+    """Run the catalogue's data migrations again, or only the named ones, and then add later releases."""
     loader = MigrationLoader(None)
     for name in names or CATALOGUE_MIGRATIONS:
         historical_apps = loader.project_state(("provisioning", name)).apps
         for step in import_module(f"provisioning.migrations.{name}").Migration.operations:
             step.code(historical_apps, None)
+    add_releases(RELEASES)
 
 
 def reconcile_repeatedly(cluster: Cluster, times: int = 12) -> None:

@@ -10,7 +10,7 @@ import yaml
 
 from common import __version__
 from embedded.setup import CHECKOUT
-from provisioning.domain.catalogue import CURRENT_RELEASE
+from provisioning.domain.releases import CURRENT_RELEASE
 from tests.engine_releases import LATER_RELEASE
 from tools.testbed import engine_image, product
 from tools.testbed.recipe import VERSION_LABEL, read_recipe

@@ -29,7 +29,7 @@ from uuid import UUID, uuid4
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
-from provisioning.domain.catalogue import CURRENT_RELEASE
+from provisioning.domain.releases import CURRENT_RELEASE
 from tools.bench.pairs import MAX_TRIES, interleaved, percentile, ratio_of
 from tools.bench.seed_organization import fill
 from tools.bench.web import LOGGED_STATEMENT, superuser, web_process

@@ -36,7 +36,7 @@ from django.test.utils import override_settings  # noqa: E402
 from billing.models import Plan, Subscription  # noqa: E402
 from config.wsgi import Application  # noqa: E402
 from provisioning import selectors  # noqa: E402
-from provisioning.domain.catalogue import CURRENT_RELEASE  # noqa: E402
+from provisioning.domain.releases import CURRENT_RELEASE  # noqa: E402
 from provisioning.models import Cluster  # noqa: E402
 from provisioning.workqueue import PENDING_KEY  # noqa: E402
 from tenants import services, tokens  # noqa: E402

@@ -25,7 +25,8 @@ from provisioning.backends.kubernetes.kinds import Kind
 from provisioning.backends.kubernetes.names import CLUSTER, ENGINE, MANAGED_BY, MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.domain.catalogue import RELEASES, SIZES
+from provisioning.domain.catalogue import SIZES
+from provisioning.domain.releases import RELEASES
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 from tools.bench.child import Child
 from tools.bench.k8s_bare import TEMPLATE_ID

@@ -8,13 +8,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from embedded.setup import CHECKOUT
+from provisioning.domain.releases import CURRENT_RELEASE
 from tools.testbed import assembly, layers, oci
 from tools.testbed.cache import build_cached
 from tools.testbed.recipe import VERSION_LABEL, Recipe, read_recipe
 
 REPOSITORY = "localhost/flowplane-engine"
 # The same code under two numbers, for tests of upgrades.
-RELEASES = ("1.7.0", "1.7.1")
+RELEASES = (CURRENT_RELEASE, re.sub(r"\d+$", lambda patch: str(int(patch[0]) + 1), CURRENT_RELEASE))
 CONTAINERFILE = CHECKOUT / "engine" / "Containerfile"
 
 

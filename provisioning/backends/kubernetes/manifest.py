@@ -8,7 +8,8 @@ from typing import Any
 
 from provisioning.backends.kubernetes.kinds import Object, annotations_in
 from provisioning.backends.kubernetes.names import FORMER_STOPPED, MANIFEST
-from provisioning.domain.spec import DesiredCluster, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import DesiredCluster
 
 
 def encode_manifest(desired: DesiredCluster) -> str:

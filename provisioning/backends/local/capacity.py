@@ -17,7 +17,8 @@ from provisioning.backends.local.ports import ClusterPorts, complete_ports, read
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.domain.spec import DesiredCluster, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, RegionUnreachable
 
 # Always kept free, because a full disk affects more than one engine.

@@ -9,7 +9,8 @@ from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
-from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, has_limits, has_view
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 VIEW_MEMORY_MIB = 64
 
@@ -33,14 +34,14 @@ def build_environment(
         "RESTORE_FROM": restore_from(desired.data),
         "REQUIRE_DATA": "yes" if desired.requires_data else "no",
     }
-    if has_view(desired.release.version):
+    if supports(desired.release.version, Feature.VIEW):
         # The view's memory comes out of the size. A larger reservation could keep a full region from restarting a node
         # in an upgrade. All nodes get the same limit, because all hold the same state.
         values["MEMORY_LIMIT"] = desired.size.memory_mib - VIEW_MEMORY_MIB
         values["VIEW_DISK"] = desired.size.disk_mib // 4
         if settings.private_networks:
             values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
-    if has_limits(desired.release.version):
+    if supports(desired.release.version, Feature.LIMITS):
         values["MEMORY_SIZE"] = desired.size.memory_mib
     if settings.log_server_program:
         values["LOG_SERVER_PROGRAM"] = settings.log_server_program

@@ -12,7 +12,8 @@ from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, PortBlock
 from provisioning.backends.local.process import ProcessId, find_holders, read_boot_id
-from provisioning.domain.spec import DesiredData, is_managed
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import DesiredData
 from provisioning.errors import RegionUnreachable
 
 

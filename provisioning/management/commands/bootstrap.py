@@ -1,4 +1,4 @@
-"""Fill the catalogue and create the first signing key. Safe to repeat: it never overwrites existing rows."""
+"""Fill the catalogue and create the first signing key. Safe to repeat: only a new release changes existing rows."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from provisioning.domain.catalogue import (
     CHANNELS,
     DEFAULT_REGION,
     INVALID_DOMAIN_MESSAGE,
-    RELEASES,
     SIZES,
     UNUSED_FIELDS_WARNING,
     RegionEntry,
     is_domain,
 )
 from provisioning.domain.placement import KUBERNETES_CAP
-from provisioning.domain.spec import MANAGED_RELEASES
+from provisioning.domain.releases import MANAGED_PATTERN, RELEASES
 from provisioning.models import Channel, Region, Release, Size
 from provisioning.reconciler.periodic import publish_keys
+from provisioning.services.new_releases import add_releases
 from provisioning.services.starting_prices import publish_starting_prices
 from tenants import services as tenancy
 
@@ -58,7 +58,7 @@ class Command(BaseCommand):
             tenancy.ensure_signing_key()
         publish_keys()
         trust.publish(settings.CA_CERT_FILE)
-        if Release.objects.exclude(version__startswith=MANAGED_RELEASES).exists():
+        if Release.objects.exclude(version__regex=MANAGED_PATTERN).exists():
             logger.warning(UNUSED_FIELDS_WARNING)
 
 
@@ -85,9 +85,7 @@ def _fill_catalogue(region: RegionEntry) -> None:
     is_new = not Size.objects.exists()
     for size in SIZES:
         _insert(Size, "slug", asdict(size) | {"is_offered": is_new})
-    for release in RELEASES:
-        paths = {name: list(getattr(release, name)) for name in ("upgrades_from", "rolls_from", "downgrades_to")}
-        _insert(Release, "version", asdict(release) | paths)
+    add_releases(RELEASES)
     for channel in CHANNELS:
         fields = {"slug": channel.slug, "name": channel.name, "default_release_id": channel.default_release}
         if _insert(Channel, "slug", fields):

@@ -10,8 +10,8 @@ from django.db.models import F
 from rest_framework.test import APIClient
 
 from provisioning import services
-from provisioning.domain.catalogue import RELEASES
 from provisioning.domain.enums import OperationState, OrphanState
+from provisioning.domain.releases import RELEASES
 from provisioning.models import Channel, Cluster, Operation, Release, Size
 from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release

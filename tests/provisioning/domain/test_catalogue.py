@@ -1,12 +1,16 @@
 from __future__ import annotations
 
+import re
+
 import pytest
 from django.core.management import call_command
+from django.db import connection
 
 from provisioning import services
-from provisioning.domain.catalogue import CHANNELS, RELEASES, SIZES
-from provisioning.domain.spec import is_managed
-from provisioning.models import Channel, Release, Size
+from provisioning.domain.catalogue import CHANNELS, SIZES
+from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_managed
+from provisioning.models import Channel, Cluster, Release, Size
+from provisioning.services.new_releases import add_releases
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
@@ -83,11 +87,7 @@ def test_the_former_engines_sizes_come_back_unchanged() -> None:
 )
 @pytest.mark.product
 def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, region, earlier, size) -> None:
-    Release.objects.filter(pk=earlier).update(is_offered=True)
-    for channel in Channel.objects.all():
-        channel.releases.set([earlier])
-    Channel.objects.update(default_release=earlier)
-    Release.objects.filter(pk__gt=earlier).delete()
+    go_back_to(earlier)
     cluster = create_healthy(alice, cluster_request(size=size))
 
     migrate_catalogue(*(name for name in CATALOGUE_MIGRATIONS if "engine_release" in name))
@@ -134,3 +134,59 @@ def test_an_older_installation_gets_one_warning_about_unused_fields(caplog: pyte
     [warning] = [message for message in caplog.messages if "no effect" in message]
     assert all(name in warning for name in ("heap_mib", "gateway", "serves_rest"))
     assert "releases[]" not in warning
+
+
+def read_catalogue():
+    channels = Channel.objects.values_list("slug", "default_release", "releases")
+    return list(Release.objects.order_by("pk").values()), set(channels)
+
+
+def go_back_to(version):
+    Release.objects.filter(pk=version).update(is_offered=True)
+    for channel in Channel.objects.all():
+        channel.releases.set([version])
+    Channel.objects.update(default_release=version)
+    Release.objects.filter(pk__gt=version).delete()
+
+
+@pytest.mark.django_db
+@pytest.mark.usefixtures("fake_local_region")
+def test_bootstrap_adds_releases_as_the_migrations_did() -> None:
+    go_back_to("1.5.0")
+    migrate_catalogue("0034_engine_release_1_6", "0035_engine_release_1_7")
+    migrated = read_catalogue()
+    go_back_to("1.5.0")
+    call_command("bootstrap")
+    assert read_catalogue() == migrated
+
+
+@pytest.mark.django_db
+def test_one_row_makes_a_new_major_release_that_clusters_can_upgrade_to(alice, region) -> None:
+    cluster = create_healthy(alice, cluster_request())
+    add_releases([*RELEASES, ReleaseEntry("2.0.0", EngineKind.OWN, data_format=9)])
+    assert dict(Channel.objects.values_list("slug", "default_release")) == {"stable": "2.0.0", "next": LATER_RELEASE}
+    assert Release.objects.get(pk=CURRENT_RELEASE).is_offered
+
+    Release.objects.filter(pk="2.0.0").update(is_offered=True)
+    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="2.0.0")
+    reconcile_until_idle(cluster)
+    assert region.clusters[cluster.pk].nodes[0].release == "2.0.0"
+    assert Cluster.objects.managed().get() == cluster
+
+
+@pytest.mark.django_db
+def test_a_recreated_earlier_release_changes_no_channel() -> None:
+    Channel.objects.update(default_release="1.4.0")
+    before = read_catalogue()
+    Release.objects.filter(pk="1.5.0").delete()
+    add_releases(RELEASES)
+    assert read_catalogue() == before
+
+
+@pytest.mark.django_db
+def test_the_databases_functions_know_the_managed_releases() -> None:
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT prosrc FROM pg_proc WHERE prosrc LIKE '%release_id%'")
+        [pattern] = {re.search("release_id !?~ '(.+?)'", source)[1] for (source,) in cursor}
+    for version in (f"{major}.0.0" for major in range(100)):
+        assert bool(re.search(pattern, version)) == is_managed(version)

@@ -3,7 +3,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from provisioning.domain.catalogue import SIZES
-from provisioning.domain.spec import DesiredSize, Gateway, Lifecycle, can_archive, has_view
+from provisioning.domain.spec import DesiredSize, Gateway, Lifecycle
 from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
 
@@ -18,16 +18,6 @@ def test_the_digest_changes_with_every_setting_that_needs_a_restart() -> None:
         replace(base, archives_log=True),
     ]
     assert len({base.digest, *(other.digest for other in changed)}) == len(changed) + 1
-
-
-def test_releases_can_archive_from_1_2_on() -> None:
-    releases = ["", "1.0.0", "1.1.7", "1.2.0-rc.1", "1.2.0", "1.10.0", "8.6.0"]
-    assert [release for release in releases if can_archive(release)] == ["1.2.0-rc.1", "1.2.0", "1.10.0"]
-
-
-def test_releases_have_the_view_from_1_4_on() -> None:
-    releases = ["", "1.0.0", "1.3.9", "1.4.0-rc.1", "1.4.0", "1.10.0", "1.30.0", "8.6.0"]
-    assert [release for release in releases if has_view(release)] == ["1.4.0-rc.1", "1.4.0", "1.10.0", "1.30.0"]
 
 
 def test_the_digest_ignores_lifecycle_and_generation() -> None:

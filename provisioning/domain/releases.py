@@ -1,0 +1,126 @@
+"""The table of engine releases, and what follows from it: kinds, features, data formats and upgrade paths. Pure.
+
+A row holds from its version up to the next row's. So a patch, a release candidate or a later release that an operator
+adds needs no row.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import lru_cache
+from itertools import pairwise
+
+
+class EngineKind(Enum):
+    """Flowplane's own engine, or one that it ran in the past. The kind changes only with the first number."""
+
+    OWN = auto()
+    FORMER = auto()
+
+
+class Feature(Enum):
+    """What the control plane may use only from a certain release on. For routes, see the view's contract."""
+
+    REPLICATION = auto()  # several nodes and partitions, and rolling restarts
+    LOG_ARCHIVE = auto()
+    REST = auto()
+    VIEW = auto()
+    NODE_LIST = auto()  # a token for the view may list the nodes
+    LIMITS = auto()  # adjustable limits and paused processes
+    ARCHIVE_STATUS = auto()  # a node says whether its archive is current
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseEntry:
+    """An engine release, the highest data format that it writes, and the features that it adds to earlier ones."""
+
+    version: str
+    kind: EngineKind
+    data_format: int = 0
+    adds: tuple[Feature, ...] = ()
+
+    @property
+    def upgrades_from(self) -> list[str]:
+        """The releases whose data this one reads: all earlier ones."""
+        return [release.version for release in RELEASES if _numbers(release.version) < _numbers(self.version)]
+
+    @property
+    def rolls_from(self) -> list[str]:
+        """The earlier releases whose nodes can run beside this one's."""
+        return [version for version in self.upgrades_from if supports(version, Feature.REPLICATION)]
+
+    @property
+    def downgrades_to(self) -> list[str]:
+        """The earlier releases that read everything that this one writes."""
+        return [version for version in self.upgrades_from if data_format_of(version) == self.data_format]
+
+    @property
+    def is_offered(self) -> bool:
+        """Whether Flowplane brings its program. Earlier releases stay known, so that their clusters can be adopted."""
+        return self.version == CURRENT_RELEASE
+
+
+# In the order of versions. `manage.py bootstrap` adds a new row's release to the catalogue.
+TABLE = (
+    ReleaseEntry("1.0.0", EngineKind.OWN, data_format=1),
+    ReleaseEntry("1.1.0", EngineKind.OWN, data_format=2, adds=(Feature.REPLICATION,)),
+    ReleaseEntry("1.2.0", EngineKind.OWN, data_format=3, adds=(Feature.LOG_ARCHIVE,)),
+    ReleaseEntry("1.3.0", EngineKind.OWN, data_format=4, adds=(Feature.REST,)),
+    ReleaseEntry("1.4.0", EngineKind.OWN, data_format=4, adds=(Feature.VIEW,)),
+    ReleaseEntry("1.5.0", EngineKind.OWN, data_format=4, adds=(Feature.NODE_LIST,)),
+    ReleaseEntry("1.6.0", EngineKind.OWN, data_format=4),
+    ReleaseEntry("1.7.0", EngineKind.OWN, data_format=5, adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS)),
+    ReleaseEntry("8.0.0", EngineKind.FORMER),
+)
+RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)
+CURRENT_RELEASE = RELEASES[-1].version
+FIRST_RELEASE_WITH = {feature: release.version for release in RELEASES for feature in release.adds}
+
+
+def version_order(version: str) -> tuple[list[int], bool, list[str]]:
+    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
+    numbers, _, suffix = version.partition("-")
+    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
+    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
+
+
+@lru_cache
+def _numbers(version: str) -> tuple[int, ...]:
+    return tuple(version_order(version)[0])
+
+
+MANAGED_MAJORS = tuple(
+    str(major)
+    for release, following in pairwise(TABLE)
+    if release.kind is EngineKind.OWN
+    for major in range(_numbers(release.version)[0], _numbers(following.version)[0])
+)
+_MANAGED_PREFIXES = tuple(f"{major}." for major in MANAGED_MAJORS)
+# `is_managed` for PostgreSQL. Two of its functions hold a copy, which only a migration can change.
+MANAGED_PATTERN = f"^({'|'.join(MANAGED_MAJORS)})[.]"
+
+
+def is_managed(release: str) -> bool:
+    """Return whether this is a release of Flowplane's own engine.
+
+    Every other release (8.x, or one that is not known) is of an engine that Flowplane ran in the past: a former engine.
+    Flowplane never starts or changes one. It stops or deletes one only when its owner requests that.
+    """
+    return release.startswith(_MANAGED_PREFIXES)
+
+
+def is_at_least(release: str, first: str) -> bool:
+    """Return whether this is `first`, a candidate for it, or a later release of Flowplane's own engine."""
+    return is_managed(release) and _numbers(release) >= _numbers(first)
+
+
+def supports(release: str, feature: Feature) -> bool:
+    """Return whether this release has the feature. A former engine has none."""
+    return is_at_least(release, FIRST_RELEASE_WITH[feature])
+
+
+def data_format_of(version: str) -> int:
+    """Return the highest known data format that a release can write. A release after this Flowplane may have more."""
+    return max((row.data_format for row in RELEASES if _numbers(row.version) <= _numbers(version)), default=0)
