@@ -14,7 +14,7 @@ from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import status_of
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
-from console.workflows.repair_forms import FORMS, RepairChoices
+from console.workflows.repair_forms import FORMS, RepairChoices, RepairForm
 from console.workflows.words import STATES, count_of
 from provisioning.errors import OutcomeUnknown
 from tenants.roles import Permission
@@ -63,34 +63,14 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     query, wanted = page.request.GET, _read_filter(page)
     instance = page.query("instances", read_key(query["instance"])) if "instance" in query else None
     now = timezone.now()
-    initial = {name: query.get(name, "") for name in ("element", "name", "scope_key")}
-    initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
-    if not (instance or "stall" in wanted.query):
-        # A filter's element may be a subprocess, whose incidents are at the elements inside it.
-        initial["element"] = ""
-    form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
-    if form.needs_process:
-        form.offer(_list_choices(page, instance, wanted.query))
+    form = _make_form(page, action, instance, wanted, now)
     is_valid = form.is_valid()
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
     selection = {"instances": [instance["key"]]} if instance else _select(page, wanted, action, counted_at)
-    if is_valid:
-        body: Json = {"action": {"type": action, **form.to_members()}, **selection}
-        if shown_count := form.cleaned_data["shown_count"]:
-            body["max_instances"] = shown_count
-        if preview_id := form.cleaned_data["preview_id"]:
-            body["preview_id"] = preview_id
-        try:
-            started = page.change("start_repair", body=body)["id"]
-        except OutcomeUnknown:
-            # The form would need the view again, and invite a second repair.
-            raise
-        except ControlPlaneError as error:
-            form.add_error(None, error.message)
-        else:
-            return redirect(
-                page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
-            )
+    if is_valid and (started := _start(page, action, form, selection)) is not None:
+        return redirect(
+            page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
+        )
     preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)
@@ -109,6 +89,37 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "back_url": page.url("instance", instance["key"]) if instance else page.url("instances", **unselected),
     }
     return page.render("repair_new", context, status_of(form))
+
+
+def _make_form(
+    page: ViewPage, action: str, instance: Json | None, wanted: InstanceFilterForm, now: datetime
+) -> RepairForm:
+    initial = {name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key")}
+    initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
+    if not (instance or "stall" in wanted.query):
+        # A filter's element may be a subprocess, whose incidents are at the elements inside it.
+        initial["element"] = ""
+    form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
+    if form.needs_process:
+        form.offer(_list_choices(page, instance, wanted.query))
+    return form
+
+
+def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> int | None:
+    """Return the new repair's id, or put the refusal into the form."""
+    body: Json = {"action": {"type": action, **form.to_members()}, **selection}
+    if shown_count := form.cleaned_data["shown_count"]:
+        body["max_instances"] = shown_count
+    if preview_id := form.cleaned_data["preview_id"]:
+        body["preview_id"] = preview_id
+    try:
+        return int(page.change("start_repair", body=body)["id"])
+    except OutcomeUnknown:
+        # The form would need the view again, and invite a second repair.
+        raise
+    except ControlPlaneError as error:
+        form.add_error(None, error.message)
+        return None
 
 
 def _read_filter(page: ViewPage) -> InstanceFilterForm:
