@@ -65,6 +65,7 @@ contract: setup-development ## Export the routes that the engine declares below 
 	@mkdir -p build
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
 	@mv build/contract.json provisioning/workflows/contract.json
+	cp engine/flowplane_engine/queries/conditions.py provisioning/workflows/
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

@@ -32,7 +32,7 @@ _company_sign_ins = asyncio.Semaphore(2)
 # Each PDF takes a child process with about 100 MB. Further requests wait here, where they hold no thread.
 _pdfs = asyncio.Semaphore(1)
 # A view that hangs holds its thread for many seconds. So these requests have their own threads, of which one cluster
-# gets two. A view answers one question at a time anyway.
+# gets two. A view serves one request at a time anyway.
 _view_threads = ThreadPoolExecutor(6, thread_name_prefix="view")
 _view_requests: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 

@@ -1,7 +1,7 @@
 """Reads conditions on variables as people type them: `orderId = 10482`, `customer.city = "Bonn"`, `total > 99`.
 
-The engine and the control plane share no code, so each has this file, and a test keeps the two equal. The control plane
-needs it because engines before 1.7.0 take whatever follows the operator as one text.
+Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
+It needs one because engines before 1.7.0 take whatever follows the operator as one text.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from provisioning.workflows.filters import check_filter
 
 def test_it_reads_conditions_as_the_engine_does():
     engines = Path(__file__).parents[2] / "engine/flowplane_engine/queries/conditions.py"
-    assert Path(conditions.__file__).read_bytes() == engines.read_bytes()
+    assert Path(conditions.__file__).read_bytes() == engines.read_bytes(), "Run `make contract`."
 
 
 def test_an_earlier_engine_gets_no_filter_that_it_would_misread_or_lacks():

@@ -1,4 +1,4 @@
-"""Limits the outside events that wait for the view, so that a flood gets a quick answer and questions still pass."""
+"""Limits the outside events that wait for the view, so that a flood gets a quick answer and reads still pass."""
 
 from __future__ import annotations
 

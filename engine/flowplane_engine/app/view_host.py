@@ -1,4 +1,4 @@
-"""Runs the view as a child process, tells it how far the logs go, and passes questions on to it.
+"""Runs the view as a child process, tells it how far the logs go, and passes requests on to it.
 
 No command ever waits for the view. If it dies or stops answering, it is started again.
 """

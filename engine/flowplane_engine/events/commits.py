@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from flowplane_engine.events.cloudevents import Event
     from flowplane_engine.events.store import EventStore
 
-# After about this many, the rest of the view runs, so that a flood of events starves neither questions nor the log.
+# After about this many, the rest of the view runs, so that a flood of events starves neither reads nor the log.
 _EVENTS_AT_ONCE: Final = 1000
 
 

@@ -36,7 +36,7 @@ class ActivityBaseline(NamedTuple):
 
 
 class ActivityBaselines:
-    """The pasts of one monitor's activities."""
+    """The baselines of one monitor's activities."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database

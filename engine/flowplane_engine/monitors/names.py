@@ -28,7 +28,7 @@ class Activity(NamedTuple):
 
 
 class Names:
-    """The names as they are stored now. An object serves one question or one transaction.
+    """The names as they are stored now. An object serves one request or one transaction.
 
     Attributes:
         activities, systems: by their numbers.

@@ -1,4 +1,4 @@
-"""Sums up what happens within one transaction: the activity by minute, the pace of steps, and workers."""
+"""Sums up what happens within one transaction: the activity by minute, the durations of steps, and workers."""
 
 from __future__ import annotations
 

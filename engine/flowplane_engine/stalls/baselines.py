@@ -73,7 +73,7 @@ class Baseline:
 
 
 class Baselines:
-    """Keeps each element's pace for a minute, because reading weeks of it takes a while."""
+    """Keeps each element's baseline for a minute, because reading weeks of it takes a while."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -81,7 +81,7 @@ class Baselines:
         self._since = 0
 
     def find(self, place: Place, now: int) -> Baseline | None:
-        """Return an element's pace, or None if its past is too short."""
+        """Return an element's baseline, or None if its past is too short."""
         if not 0 <= now - self._since < _KEPT_MS:
             self._known, self._since = {}, now
         if place.steps not in self._known:
@@ -97,7 +97,7 @@ class Baselines:
 def learn_baseline(
     slots: Sequence[tuple[int, float, int, int]], now: int, *, is_done_by_people: bool
 ) -> Baseline | None:
-    """Return the pace of some waits, or None if they are too few.
+    """Return the baseline of some waits, or None if they are too few.
 
     Each slot has the waits of one minute or hour: their count, their logarithms' sum, the longest, and its end.
     """

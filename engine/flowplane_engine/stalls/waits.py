@@ -66,7 +66,7 @@ def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
 def _stands_still(database: sqlite3.Connection, now: int, place: Place, baseline: Baseline) -> bool:
     """Return whether a queue of jobs has stopped moving. Jobs that workers hold may take as long as any before."""
     cutoff = baseline.find_cutoff(now, baseline.standstill_limit)
-    # The pace may be a minute old.
+    # The baseline may be a minute old.
     if database.execute(
         f"SELECT 1 FROM pace WHERE step IN {place.step_list} AND slot >= ?", (cutoff - MINUTE,)
     ).fetchone():

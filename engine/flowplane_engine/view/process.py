@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import socket
     from collections.abc import Iterator
 
-# A question waits this long for the view to read what was acknowledged before it.
+# A request waits this long for the view to read what was acknowledged before it.
 _CATCH_UP_SECONDS: Final = 2.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60

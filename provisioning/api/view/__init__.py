@@ -1,1 +1,1 @@
-"""The routes that pass a question or a repair on to a cluster's view."""
+"""The routes below a cluster's `view/`, which follow from the view's contract."""
