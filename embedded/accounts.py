@@ -6,25 +6,15 @@ import os
 import pwd
 import shutil
 import subprocess
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
-from embedded.processes import run, user_arguments
+from embedded.processes import Account, run, user_arguments
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 SERVICE_USER = "flowplane"
-
-
-@dataclass(frozen=True)
-class Account:
-    """A user of this machine."""
-
-    name: str
-    uid: int
-    gid: int
 
 
 def find(name: str) -> Account | None:

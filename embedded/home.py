@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from embedded import hints
-from embedded.accounts import Account, require_access, service_account
+from embedded.accounts import require_access, service_account
 from embedded.errors import SetupError
 from embedded.files import write_atomically
+from embedded.processes import Account
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

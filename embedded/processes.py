@@ -21,7 +21,6 @@ from embedded.errors import ProgramFailed, SetupError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-    from embedded.accounts import Account
 
 # Enough of a failed command's output to show the cause without burying the message.
 SHOWN_LINES = 25
@@ -107,6 +106,15 @@ def forward_interrupts(child: subprocess.Popen[Any]) -> Iterator[None]:
     finally:
         for number, handler in previous.items():
             signal.signal(number, handler)
+
+
+@dataclass(frozen=True)
+class Account:
+    """A user of this machine."""
+
+    name: str
+    uid: int
+    gid: int
 
 
 def user_arguments(account: Account | None) -> dict[str, Any]:

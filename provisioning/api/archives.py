@@ -9,8 +9,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from provisioning import selectors, services
-from provisioning.api import represent
-from provisioning.api import serializers as schemas
+from provisioning.api import represent, schemas
 from provisioning.api.base import ActorView, ClusterActionView, describe_action
 from provisioning.api.queries import ArchiveQuery
 from tenants.api.strict import accepts

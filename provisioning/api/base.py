@@ -18,8 +18,7 @@ from rest_framework.views import APIView
 
 from common.errors import InvalidRequest
 from provisioning import selectors, services
-from provisioning.api import represent
-from provisioning.api import serializers as schemas
+from provisioning.api import represent, schemas
 from provisioning.api.queries import DryRunQuery
 from tenants.actor import Actor
 from tenants.api.base import actor_in, read_body

@@ -21,8 +21,7 @@ from tenants.api.idempotency import idempotent
 from tenants.db_time import database_now
 
 if TYPE_CHECKING:
-    from provisioning.models import Cluster
-    from provisioning.sleep_models import SleepCalendar
+    from provisioning.models import Cluster, SleepCalendar
 
 
 class _Hours(StrictSerializer):

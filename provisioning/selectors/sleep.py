@@ -15,9 +15,8 @@ from billing.selectors.simulations import simulate_last_month
 from common.errors import NotFound
 from provisioning.domain.enums import OperationKind, SleepReason, Stage
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, SleepCalendar, SleepState
 from provisioning.policy.sleep import needs_confirmation
-from provisioning.sleep_models import SleepCalendar, SleepState
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 

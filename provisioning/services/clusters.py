@@ -31,7 +31,7 @@ from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import (
     StaleGeneration,
 )
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, SleepCalendar
 from provisioning.policy import Change, Control
 from provisioning.policy.sleep import voids_confirmation
 from provisioning.services import drills, former_validation, orphans
@@ -60,7 +60,6 @@ from provisioning.services.validation import (
     validate_suspend,
     validate_undo_deletion,
 )
-from provisioning.sleep_models import SleepCalendar
 from provisioning.sql import insert
 from tenants import audit
 from tenants import services as tenancy

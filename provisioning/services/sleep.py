@@ -19,12 +19,11 @@ from billing.services import budget_evaluation
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import OPEN_STATES, OperationKind, SleepReason
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, SleepState
 from provisioning.policy.sleep import Sleep, choose_sleep, needs_confirmation
 from provisioning.selectors import sleep as read
 from provisioning.services import stale_database
 from provisioning.services.clusters import resume_cluster, suspend_cluster
-from provisioning.sleep_models import SleepState
 from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now

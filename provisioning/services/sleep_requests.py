@@ -13,13 +13,12 @@ from billing.services.budgets import record_answer
 from common.errors import Conflict
 from provisioning.domain.enums import SleepReason
 from provisioning.errors import ConfirmationNeeded
-from provisioning.models import Cluster
+from provisioning.models import Cluster, SleepCalendar, SleepState
 from provisioning.policy import Change
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors import sleep as read
 from provisioning.services.clusters import lock_for_change, suspend_cluster
 from provisioning.services.sleep import request_checks
-from provisioning.sleep_models import SleepCalendar, SleepState
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now

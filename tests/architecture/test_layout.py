@@ -7,8 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.sources import list_sources
+
 ROOT = Path(__file__).resolve().parents[2]
 MAX_FLAT_MODULES = 12
+MAX_LINES = 500
 DOCUMENTED_MODULES = """
     config.archive config.asgi config.celery config.hypercorn config.settings config.wsgi
     provisioning.backends.base provisioning.outage provisioning.planner provisioning.policy provisioning.sql
@@ -21,6 +24,12 @@ DOCUMENTED_MODULES = """
 def test_a_package_has_few_flat_modules(package):
     modules = sorted(path.name for path in (ROOT / package).glob("*.py"))
     assert len(modules) <= MAX_FLAT_MODULES, f"Move one of these into the folder of its job: {modules}"
+
+
+def test_no_module_is_too_long():
+    names = [name for name in list_sources(ROOT) if name.endswith(".py") and "tests" not in Path(name).parts]
+    too_long = [name for name in names if (ROOT / name).read_bytes().count(b"\n") > MAX_LINES]
+    assert not too_long, f"Split these by job: {too_long}"
 
 
 @pytest.mark.parametrize("module", DOCUMENTED_MODULES.split())

@@ -60,7 +60,10 @@ EXTERNAL_NAMES_IN = {
     "engine/tests/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
     "tests/provisioning/sizes.py": {"brokers"},
-    "provisioning/api/serializers.py": {"brokers", "foreseen", "plan type", "plan types", "way back"},
+    "provisioning/api/schemas/backups.py": {"brokers"},
+    "provisioning/api/schemas/catalogue.py": {"brokers", "plan type", "plan types"},
+    "provisioning/api/schemas/clusters.py": {"brokers"},
+    "provisioning/api/schemas/operations.py": {"foreseen", "way back"},
 }
 
 

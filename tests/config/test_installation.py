@@ -885,7 +885,7 @@ def test_error_in_after_restore_aborts_the_restore(
         f"restore.restore(Path({str(saved)!r}), Path({str(installation.identity)!r}))\n"
     )
     result = installation.run_script(script)
-    assert "config.archive.InstallationBackupError: Rejected." in result.stderr
+    assert "config.archive.layout.InstallationBackupError: Rejected." in result.stderr
 
 
 # --- Killed commands ---

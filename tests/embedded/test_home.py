@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from embedded.accounts import Account, find, require_access, service_account
+from embedded.accounts import find, require_access, service_account
 from embedded.errors import SetupError
 from embedded.home import MARKER, Home, locate, prepare, purge
+from embedded.processes import Account
 from tests.embedded.helpers import modes_of_parents
 
 

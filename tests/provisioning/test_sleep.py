@@ -11,10 +11,9 @@ from common.errors import Conflict, NotPermitted
 from provisioning import selectors, services
 from provisioning.domain.enums import OperationKind, SleepReason
 from provisioning.errors import ConfirmationNeeded
-from provisioning.models import Cluster, Installation
+from provisioning.models import Cluster, Installation, SleepState
 from provisioning.selectors.sleep import find_sleep
 from provisioning.services import sleep, sleep_requests
-from provisioning.sleep_models import SleepState
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.roles import Role

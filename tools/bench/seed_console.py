@@ -39,7 +39,7 @@ from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
 from tenants.models import Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
-from tools.bench.api_inside import make_callers  # noqa: E402
+from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
 
 MEMBERS, CREDENTIALS = 20, 5

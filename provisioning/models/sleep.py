@@ -8,7 +8,7 @@ from django.db import models
 from billing.enums import choices_of
 from billing.pricing.hours import WeeklyHours
 from provisioning.domain.enums import SleepReason
-from provisioning.models import Cluster
+from provisioning.models.clusters import Cluster
 from tenants.models import OwnedByOrganization
 
 

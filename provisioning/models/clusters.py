@@ -1,17 +1,15 @@
-"""Models for the catalogue, clusters, operations, backups and orphans."""
+"""Clusters, their leases and their backups, which refer to each other."""
 
 from __future__ import annotations
 
 import uuid
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from enum import StrEnum
 from functools import cache
 from typing import Any, cast
 from uuid import UUID
 
 from django.contrib.postgres.fields import ArrayField
-from django.core.exceptions import ValidationError
 from django.db import connection, models
 from django.db.models import ExpressionWrapper, F, Func, OuterRef, Q, Subquery
 from django.db.models.expressions import Combinable
@@ -19,195 +17,26 @@ from django.db.models.functions import Coalesce, Now
 
 from provisioning import sql
 from provisioning.domain.enums import (
-    OPEN_STATES,
     BackupReason,
     BackupState,
     FormerState,
-    OperationKind,
-    OperationState,
-    OrphanKind,
-    OrphanState,
     PauseReason,
-    RegionState,
     Stage,
-    StepKind,
-    StepState,
-    label_of,
 )
-from provisioning.domain.placement import LABEL, RegionCapacity
-from provisioning.domain.releases import MANAGED_PATTERN, is_managed
+from provisioning.domain.releases import MANAGED_PATTERN
 from provisioning.domain.situation import is_observe_only
-from provisioning.domain.spec import Gateway, Lifecycle
-from tenants.models import Audience, Membership, Organization, OwnedByOrganization
+from provisioning.domain.spec import Lifecycle
+from provisioning.models.catalogue import Channel, Region, Release, Size
+from provisioning.models.choices import choices_of
+from tenants.models import Audience, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet
-
-BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
 
 # Just before a scheduled backup is complete, the one before it is a period old; after two periods, one was missed.
 MAX_BACKUP_PERIODS = 2
 
 # The numbers of pinned backups. Those of all other backups are Unix times, which are higher.
 PINNED_NUMBERS = range(10**8, 10**9)
-
-
-def _choices(enum: type[StrEnum]) -> list[tuple[str, str]]:
-    return [(member.value, label_of(member)) for member in enum]
-
-
-class Region(models.Model):
-    """Where clusters run: this machine, or one Kubernetes cluster."""
-
-    slug = models.SlugField(primary_key=True, max_length=32)
-    name = models.CharField(max_length=50)
-    backend = models.CharField(max_length=16, choices=BACKEND_NAMES)
-    domain = models.CharField(
-        max_length=100, help_text="A DNS name. With engines.example.com, clients reach CLUSTER-ID.engines.example.com."
-    )
-    is_open = models.BooleanField(default=True, help_text="Whether new clusters may be placed here.")
-    labels = ArrayField(
-        models.CharField(max_length=127),
-        default=list,
-        db_default=[],
-        blank=True,
-        help_text="Comma-separated, such as country=de. A new cluster can require labels.",
-    )
-    max_clusters = models.PositiveIntegerField(
-        null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
-    )
-    # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
-    cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
-    draining_since = models.DateTimeField(null=True, blank=True, editable=False)
-    maintenance_since = models.DateTimeField(null=True, blank=True, editable=False)
-    maintenance_note = models.CharField(max_length=200, default="", db_default="", blank=True, editable=False)
-    # Results of the clock process's check, which runs every ten seconds.
-    answered_at = models.DateTimeField(null=True, blank=True, editable=False)
-    unreachable_since = models.DateTimeField(null=True, blank=True, editable=False, db_column="silent_since")
-    unreachable_reason = models.CharField(
-        max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
-    )
-    # None until the first check, and in a region that fetches releases on demand.
-    installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
-    # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
-    # from a newer database, however far this one has counted since.
-    sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")
-
-    def __str__(self) -> str:
-        return self.name
-
-    def clean(self) -> None:
-        """Reject malformed labels, which no request could match."""
-        if invalid := [label for label in self.labels if not LABEL.fullmatch(label)]:
-            raise ValidationError(
-                {"labels": f"“{invalid[0]}” is not a valid label. Use name=value, such as country=de."}
-            )
-
-    @property
-    def capacity(self) -> RegionCapacity:
-        """The region's input to placement."""
-        return RegionCapacity(
-            slug=self.slug,
-            labels=frozenset(self.labels),
-            is_open=self.is_open,
-            draining_since=self.draining_since,
-            maintenance_since=self.maintenance_since,
-            unreachable_since=self.unreachable_since,
-            cluster_count=self.cluster_count,
-            max_clusters=self.max_clusters,
-            releases=self.installed_releases,
-        )
-
-    @property
-    def state(self) -> RegionState:
-        """The state that operators have set."""
-        if self.maintenance_since is not None:
-            return RegionState.MAINTENANCE
-        if self.draining_since is not None:
-            return RegionState.DRAINING
-        return RegionState.OPEN if self.is_open else RegionState.CLOSED
-
-
-class Size(models.Model):
-    """Resources and layout of a cluster."""
-
-    slug = models.SlugField(primary_key=True, max_length=32)
-    name = models.CharField(max_length=50)
-    nodes = models.PositiveSmallIntegerField(db_column="brokers")
-    partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
-    replication_factor = models.PositiveSmallIntegerField()
-    memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
-    disk_mib = models.PositiveIntegerField(verbose_name="disk in MiB")
-    # These two have no effect. Running nodes' digests contain them, so a change would restart those nodes.
-    heap_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
-    gateway = models.CharField(
-        max_length=12,
-        choices=[(gateway.value, gateway.value) for gateway in Gateway],
-        default=Gateway.EMBEDDED.value,
-        db_default=Gateway.EMBEDDED.value,
-        editable=False,
-    )
-    is_offered = models.BooleanField(default=True, verbose_name="available")
-
-    class Meta:
-        db_table = "provisioning_plantype"
-
-    def __str__(self) -> str:
-        return self.name
-
-    @property
-    def total_memory_mib(self) -> int:
-        """The memory of all nodes."""
-        return self.nodes * self.memory_mib
-
-    @property
-    def total_disk_mib(self) -> int:
-        """The disk of all nodes."""
-        return self.nodes * self.disk_mib
-
-
-class Release(models.Model):
-    """An engine release, the releases that can be upgraded to it, and those that it can be downgraded to."""
-
-    version = models.CharField(primary_key=True, max_length=20)
-    licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
-    # This has no effect: `releases.supports` knows it from the version.
-    serves_rest = models.BooleanField(default=False, db_default=False, editable=False)
-    upgrades_from = ArrayField(models.CharField(max_length=20), default=list, blank=True)
-    rolls_from = ArrayField(
-        models.CharField(max_length=20),
-        default=list,
-        db_default=[],
-        blank=True,
-        help_text="The releases from which a rolling upgrade, one node at a time, is possible.",
-    )
-    downgrades_to = ArrayField(
-        models.CharField(max_length=20),
-        default=list,
-        db_default=[],
-        blank=True,
-        help_text="Earlier releases that can read everything this release writes, backups included.",
-    )
-    is_offered = models.BooleanField(default=True, verbose_name="available")
-
-    def __str__(self) -> str:
-        return self.version
-
-    @property
-    def is_managed(self) -> bool:
-        """Whether Flowplane runs this release; see `releases.is_managed`."""
-        return is_managed(self.version)
-
-
-class Channel(models.Model):
-    """A line of releases that a cluster follows."""
-
-    slug = models.SlugField(primary_key=True, max_length=32)
-    name = models.CharField(max_length=50)
-    default_release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="+")
-    releases = models.ManyToManyField(Release, related_name="channels")
-
-    def __str__(self) -> str:
-        return self.name
 
 
 # `releases.is_managed` as a filter for clusters and backups.
@@ -408,7 +237,7 @@ class Cluster(OwnedByOrganization):
     cleanup_error = models.TextField(default="", db_default="", blank=True, verbose_name="last cleanup’s error")
 
     lifecycle = models.CharField(
-        max_length=12, choices=_choices(Lifecycle), default=Lifecycle.RUNNING.value, verbose_name="desired state"
+        max_length=12, choices=choices_of(Lifecycle), default=Lifecycle.RUNNING.value, verbose_name="desired state"
     )
     is_protected = models.BooleanField(default=False)
     delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
@@ -441,7 +270,7 @@ class Cluster(OwnedByOrganization):
     start_after = models.DateTimeField(null=True, blank=True, verbose_name="next start not before")
     # Why reconciliation is paused until an operator has reviewed the cluster; "" if it is not paused.
     pause_reason = models.CharField(
-        max_length=16, choices=_choices(PauseReason), default="", db_default="", blank=True, db_column="hold"
+        max_length=16, choices=choices_of(PauseReason), default="", db_default="", blank=True, db_column="hold"
     )
 
     objects = ClusterQuerySet.as_manager()  # type: ignore[misc] # django-stubs makes each manager its own class
@@ -482,91 +311,12 @@ class Cluster(OwnedByOrganization):
         return self.is_observe_only and self.lifecycle == Lifecycle.DELETED
 
 
-class Operation(OwnedByOrganization):
-    """An accepted change and its steps, which show history and progress to users.
-
-    For programs, the cluster's `spec_generation` and `observed_generation` remain the source of truth.
-    """
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="operations")
-    kind = models.CharField(max_length=16, choices=_choices(OperationKind))
-    state = models.CharField(max_length=12, choices=_choices(OperationState), default=OperationState.PENDING.value)
-    changes = models.JSONField(default=dict)
-    # Written before a deletion starts: the kinds and names of the deleted resources, and the backups that are kept.
-    deletion_report = models.JSONField(null=True, blank=True, db_column="receipt")
-    spec_generation = models.PositiveIntegerField()
-    actor_kind = models.CharField(max_length=12)
-    actor_label = models.CharField(max_length=254, verbose_name="requested by")
-    created_at = models.DateTimeField(db_default=Now(), editable=False)
-    started_at = models.DateTimeField(null=True, blank=True)
-    finished_at = models.DateTimeField(null=True, blank=True)
-    error_code = models.CharField(max_length=40, blank=True)
-    error_message = models.TextField(blank=True)
-    attempts = models.PositiveSmallIntegerField(default=1)
-
-    class Meta:
-        constraints = [
-            models.UniqueConstraint(
-                fields=["cluster"],
-                condition=Q(state__in=[state.value for state in OPEN_STATES]),
-                name="operation_one_open",
-            )
-        ]
-        indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first")]
-
-    def __str__(self) -> str:
-        return f"{label_of(self.kind)}: {self.cluster}"
-
-
-class OperationStep(OwnedByOrganization):
-    """One step of an operation. `waits_for` comes from Flowplane or the region, never from the engine's log."""
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
-    position = models.PositiveSmallIntegerField()
-    kind = models.CharField(max_length=16, choices=_choices(StepKind))
-    state = models.CharField(max_length=8, choices=_choices(StepState), default=StepState.PENDING.value)
-    waits_for = models.TextField(blank=True)
-    started_at = models.DateTimeField(null=True, blank=True)
-    finished_at = models.DateTimeField(null=True, blank=True)
-    attempts = models.PositiveSmallIntegerField(default=0)
-
-    class Meta:
-        ordering = ["position"]
-        constraints = [models.UniqueConstraint(fields=["operation", "position"], name="step_position_once")]
-        indexes = [
-            models.Index(fields=["kind", "-finished_at"], condition=Q(state=StepState.DONE.value), name="step_history")
-        ]
-
-    def __str__(self) -> str:
-        return label_of(self.kind)
-
-
 class BackupQuerySet(OrganizationQuerySet["Backup"]):
     """Backup filters."""
 
     def taken(self) -> BackupQuerySet:
         """Exclude pinned backups. Their data is older than their rows, so none counts as the newest backup."""
         return self.filter(as_of=None)
-
-
-class AlertSubscription(OwnedByOrganization):
-    """A member's request for a mail when a cluster needs attention, and when it is well again."""
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    cluster = models.ForeignKey(Cluster, on_delete=models.CASCADE, related_name="+", db_index=False)
-    # Without a constraint, because the previous release deletes members and does not know this table.
-    membership = models.ForeignKey(Membership, on_delete=models.CASCADE, related_name="+", db_constraint=False)
-    # The cluster's `attention` at the last mail.
-    mailed_attention = models.BigIntegerField(default=0, db_default=0)
-    mailed_at = models.DateTimeField(null=True, blank=True)
-
-    class Meta:
-        constraints = [models.UniqueConstraint(fields=["cluster", "membership"], name="alert_subscription_once")]
-
-    def __str__(self) -> str:
-        return f"Alerts of cluster {self.cluster_id}"
 
 
 class Backup(OwnedByOrganization):
@@ -582,8 +332,8 @@ class Backup(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="backups")
     number = models.PositiveBigIntegerField()
-    reason = models.CharField(max_length=16, choices=_choices(BackupReason))
-    state = models.CharField(max_length=12, choices=_choices(BackupState), default=BackupState.PENDING.value)
+    reason = models.CharField(max_length=16, choices=choices_of(BackupReason))
+    state = models.CharField(max_length=12, choices=choices_of(BackupState), default=BackupState.PENDING.value)
     # The layout that a cluster needs to restore this backup.
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="+")
     nodes = models.PositiveSmallIntegerField(db_column="brokers")
@@ -651,78 +401,3 @@ def _build_claimed_cluster(values: Sequence[Any]) -> Cluster:
         setattr(cluster, name, next(rest))
     cluster.pending_backup_number, cluster.pending_backup_reason = rest
     return cast(Cluster, cluster)
-
-
-class Orphan(models.Model):
-    """A resource in a region that belongs to no known cluster, or a known cluster that is missing from its region.
-
-    An orphan that an inventory finds waits for an operator. One left by a force delete is deleted as soon as the region
-    allows. Rows are kept after the resource is gone.
-    """
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="orphans")
-    organization = models.ForeignKey(Organization, null=True, blank=True, on_delete=models.PROTECT, related_name="+")
-    kind = models.CharField(max_length=12, choices=_choices(OrphanKind))
-    cluster_id = models.UUIDField()
-    # A backup's number; "" for other kinds.
-    reference = models.CharField(max_length=20, blank=True)
-    state = models.CharField(max_length=12, choices=_choices(OrphanState))
-    reason = models.CharField(max_length=200)
-    # The manifest stored next to the engine, and the resources found: processes, folders, ports, sizes.
-    manifest = models.JSONField(default=dict, db_column="card")
-    found = models.JSONField(default=list)
-    found_at = models.DateTimeField(db_default=Now(), editable=False)
-    since = models.DateTimeField(null=True, blank=True)
-    due_at = models.DateTimeField(null=True, blank=True, verbose_name="next attempt")
-    attempts = models.PositiveIntegerField(default=0)
-    error_message = models.TextField(blank=True)
-    ended_at = models.DateTimeField(null=True, blank=True)
-
-    objects = OrganizationQuerySet.as_manager()
-
-    class Meta:
-        db_table = "provisioning_leftover"
-        constraints = [
-            models.UniqueConstraint(
-                fields=["region", "kind", "cluster_id", "reference"],
-                condition=Q(ended_at=None),
-                name="leftover_once",
-            )
-        ]
-        indexes = [models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="leftover_due")]
-
-    def __str__(self) -> str:
-        return f"{label_of(self.kind)} {self.cluster_id} {self.reference}".strip()
-
-
-class Installation(models.Model):
-    """A single row that is used to detect a stale database.
-
-    While anything changes, the clock process increments `sequence` and writes it to every region. If a region holds a
-    higher number, this database was restored from an older copy.
-    """
-
-    id = models.PositiveSmallIntegerField(primary_key=True, default=1)
-    sequence = models.PositiveBigIntegerField(default=0, db_column="beat")
-    # In database time, which may have jumped backwards since.
-    sequence_at = models.DateTimeField(null=True, blank=True, db_column="beat_at")
-    # Whether a reconciliation has acted in a region since then.
-    has_acted = models.BooleanField(default=False, db_default=False)
-    stale_since = models.DateTimeField(null=True, blank=True, db_column="set_back_at")
-    # Credentials that were issued or revoked after the copy was taken, according to the region records.
-    report = models.JSONField(default=dict)
-
-    def __str__(self) -> str:
-        return "This installation"
-
-
-class Announcement(models.Model):
-    """An operator's message to all users, shown above the console's pages."""
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    text = models.CharField(max_length=300)
-    ends_at = models.DateTimeField(null=True, blank=True, help_text="In UTC. Empty: it is shown until you delete it.")
-
-    def __str__(self) -> str:
-        return self.text

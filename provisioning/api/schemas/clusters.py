@@ -1,0 +1,140 @@
+"""Responses about clusters."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from rest_framework import serializers
+
+from provisioning.api.schemas.operations import OperationSchema
+from provisioning.domain.enums import (
+    ConditionStatus,
+    ConditionType,
+    Phase,
+    Stage,
+)
+from provisioning.domain.spec import Lifecycle
+
+
+class ConditionSchema(serializers.Serializer[Any]):
+    """One fact about a cluster."""
+
+    type = serializers.ChoiceField(choices=[item.value for item in ConditionType])
+    status = serializers.ChoiceField(choices=[item.value for item in ConditionStatus])
+    reason = serializers.CharField()
+    message = serializers.CharField(allow_blank=True)
+    observed_generation = serializers.IntegerField()
+    last_transition_at = serializers.CharField()
+
+
+class EndpointSchema(serializers.Serializer[Any]):
+    """Where clients reach the engine, over TLS."""
+
+    grpc = serializers.CharField(help_text="host:port")
+    rest = serializers.CharField(
+        allow_null=True, help_text="The URL in front of `/v2`; null if the release serves no REST."
+    )
+
+
+class SizeSchema(serializers.Serializer[Any]):
+    """A cluster's layout and resources. Memory and disk are in MiB per node."""
+
+    brokers = serializers.IntegerField()
+    partitions = serializers.IntegerField()
+    replication_factor = serializers.IntegerField()
+    memory_mib = serializers.IntegerField()
+    disk_mib = serializers.IntegerField()
+
+
+class ProofSchema(serializers.Serializer[Any]):
+    """The result of the cluster's last successful restore test."""
+
+    backup = serializers.UUIDField()
+    verified_at = serializers.DateTimeField()
+    recovery_seconds = serializers.FloatField(help_text="Time from the request until the copy was healthy.")
+    loss_seconds = serializers.FloatField(help_text="Data loss: the backup's age when the test started.")
+
+
+class DataSourceSchema(serializers.Serializer[Any]):
+    """The backup that a cluster's data came from."""
+
+    backup = serializers.UUIDField()
+    cluster_id = serializers.UUIDField(help_text="The cluster that was backed up.")
+
+
+class FormerEngineSchema(serializers.Serializer[Any]):
+    """An engine that Flowplane ran before it had its own, or that engine's remaining data."""
+
+    release = serializers.CharField()
+    reason = serializers.CharField(help_text="Why Flowplane does not manage it.")
+    is_running = serializers.BooleanField(allow_null=True, help_text="As of `seen_at`; null before the first check.")
+    seen_at = serializers.DateTimeField(allow_null=True)
+    data_locations = serializers.ListField(child=serializers.CharField(), help_text="Its folders or volumes.")
+    backups = serializers.IntegerField(help_text="The number of its completed backups in the store.")
+
+
+class ClusterSchema(serializers.Serializer[Any]):
+    """An engine cluster.
+
+    It is in its desired state when `observed_generation` equals `spec_generation` and both UpToDate and Available are
+    True. Available alone means that clients are being served, which includes during a rolling restart.
+    """
+
+    id = serializers.UUIDField()
+    name = serializers.CharField()
+    stage = serializers.ChoiceField(choices=[item.value for item in Stage])
+    region = serializers.CharField()
+    plan_type = serializers.CharField()
+    channel = serializers.CharField()
+    release = serializers.CharField()
+    is_managed = serializers.BooleanField(
+        help_text="False for a cluster on a release that Flowplane does not run any more; see `former_engine`."
+    )
+    former_engine = FormerEngineSchema(
+        allow_null=True,
+        help_text="Null if the cluster runs Flowplane's own engine and nothing remains of a former engine.",
+    )
+    upgrades = serializers.ListField(
+        child=serializers.CharField(), help_text="Releases in its channel that it can be upgraded to now."
+    )
+    downgrades = serializers.ListField(
+        child=serializers.CharField(), help_text="Releases in its channel that it can be downgraded to now."
+    )
+    partitions = serializers.IntegerField()
+    size = SizeSchema()
+    lifecycle = serializers.ChoiceField(choices=[item.value for item in Lifecycle])
+    phase = serializers.ChoiceField(
+        choices=[item.value for item in Phase], help_text="For display only. Do not branch on it."
+    )
+    labels = serializers.ListField(
+        child=serializers.CharField(), help_text="Labels that its region, and that of each copy, must have."
+    )
+    is_protected = serializers.BooleanField()
+    delete_after = serializers.DateTimeField(allow_null=True)
+    spec_generation = serializers.IntegerField()
+    observed_generation = serializers.IntegerField()
+    conditions = ConditionSchema(many=True)
+    endpoint = EndpointSchema(allow_null=True)
+    backup_every_hours = serializers.IntegerField(help_text="Hours between backups; 0 for manual only.")
+    backups_kept = serializers.IntegerField(help_text="The number of scheduled backups to keep.")
+    drill_every_days = serializers.IntegerField(help_text="Days between restore tests; 0 for manual only.")
+    archive_days = serializers.IntegerField(help_text="Days of point-in-time recovery; 0 for off.")
+    next_backup_at = serializers.DateTimeField(allow_null=True)
+    next_drill_at = serializers.DateTimeField(allow_null=True)
+    last_backup_at = serializers.DateTimeField(
+        allow_null=True, help_text="Time of the newest completed backup in the store, without those of a point in time."
+    )
+    last_verified_backup = ProofSchema(allow_null=True)
+    data_source = DataSourceSchema(allow_null=True, help_text="Null if the data did not come from a backup.")
+    drill_of = serializers.UUIDField(
+        allow_null=True, help_text="For a temporary copy, the backup being tested. Lists omit these copies."
+    )
+    created_at = serializers.DateTimeField()
+    current_operation = serializers.UUIDField(allow_null=True)
+
+
+class CreatedClusterSchema(serializers.Serializer[Any]):
+    """A new cluster and the operation that provisions it."""
+
+    cluster = ClusterSchema()
+    operation = OperationSchema()

@@ -1,0 +1,137 @@
+"""Responses about operations and their previews."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from rest_framework import serializers
+
+from billing.api.prices import PriceRuleSchema
+from provisioning.domain.enums import (
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+)
+from provisioning.domain.verdicts import Verdict
+from tenants.actor import PrincipalKind
+
+
+class ChangesField(serializers.DictField):
+    """Field -> [before, after]."""
+
+    def __init__(self) -> None:
+        pair = serializers.ListField(child=serializers.JSONField(allow_null=True), min_length=2, max_length=2)
+        super().__init__(child=pair, help_text="Field -> [before, after].")
+
+
+class OperationActorSchema(serializers.Serializer[Any]):
+    """The actor that requested the operation."""
+
+    kind = serializers.ChoiceField(choices=[item.value for item in PrincipalKind])
+    label = serializers.CharField()  # type: ignore[assignment]  # a field of that name, not the field's label
+
+
+class OperationErrorSchema(serializers.Serializer[Any]):
+    """The error that failed the operation, or the last error of its current step."""
+
+    code = serializers.CharField()
+    message = serializers.CharField()
+
+
+class StepSchema(serializers.Serializer[Any]):
+    """One step of an operation."""
+
+    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
+    title = serializers.CharField()
+    state = serializers.ChoiceField(choices=[item.value for item in StepState])
+    waits_for = serializers.CharField(allow_blank=True)
+    started_at = serializers.DateTimeField(allow_null=True)
+    finished_at = serializers.DateTimeField(allow_null=True)
+    seconds = serializers.FloatField(allow_null=True)
+    attempts = serializers.IntegerField()
+
+
+class ReceiptSchema(serializers.Serializer[Any]):
+    """The deletion report. It is written before the removal, and accurate once that has succeeded without an error."""
+
+    removed = serializers.ListField(child=serializers.CharField(), help_text="The kind and name of each resource.")
+    kept = serializers.ListField(
+        child=serializers.CharField(),
+        help_text="The backups and the log archive that are still kept. An entry moves to `removed` when it is gone.",
+    )
+    archive_kept_until = serializers.DateTimeField(
+        allow_null=True, help_text="When the log archive expires. Null if none is kept."
+    )
+    store_emptied_at = serializers.DateTimeField(
+        allow_null=True,
+        help_text="When the last backup was gone: the store was seen to hold nothing of the cluster, old versions of "
+        "objects included. Null until then.",
+    )
+    store_error = serializers.CharField(allow_blank=True, help_text="Why the store refuses to delete. Usually empty.")
+
+
+class OperationSchema(serializers.Serializer[Any]):
+    """An accepted change and its progress."""
+
+    id = serializers.UUIDField()
+    cluster_id = serializers.UUIDField()
+    drill_of = serializers.UUIDField(
+        allow_null=True,
+        help_text="For a restore test, the backup being tested. `cluster_id` is then the temporary copy.",
+    )
+    kind = serializers.ChoiceField(choices=[item.value for item in OperationKind])
+    changes = ChangesField()
+    receipt = ReceiptSchema(allow_null=True)
+    state = serializers.ChoiceField(choices=[item.value for item in OperationState])
+    verdict = serializers.ChoiceField(choices=[item.value for item in Verdict], allow_null=True)
+    percent = serializers.IntegerField(min_value=0, max_value=100)
+    waits_for = serializers.CharField(allow_blank=True)
+    spec_generation = serializers.IntegerField()
+    actor = OperationActorSchema()
+    created_at = serializers.DateTimeField()
+    started_at = serializers.DateTimeField(allow_null=True)
+    finished_at = serializers.DateTimeField(allow_null=True)
+    error = OperationErrorSchema(allow_null=True)
+    steps = StepSchema(many=True)
+    can_cancel = serializers.BooleanField()
+    can_retry = serializers.BooleanField()
+    can_force = serializers.BooleanField(help_text="True for a stuck or failed deletion that can be forced.")
+    attempts = serializers.IntegerField()
+
+
+class ForeseenStepSchema(serializers.Serializer[Any]):
+    """A step that the change is expected to take."""
+
+    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
+    title = serializers.CharField()
+
+
+class CostSchema(serializers.Serializer[Any]):
+    """What a cluster adds to a month of 730 hours, in the currency's minor unit and without tax."""
+
+    currency = serializers.CharField()
+    monthly_before = serializers.IntegerField()
+    monthly_after = serializers.IntegerField()
+    on_top = PriceRuleSchema(many=True, help_text="What is billed by use, in addition.")
+
+
+class PreviewSchema(serializers.Serializer[Any]):
+    """A preview of a change, returned for `?dry_run=true`."""
+
+    steps = ForeseenStepSchema(many=True)
+    changes = ChangesField()
+    reversible = serializers.BooleanField(help_text="Whether the change can be fully undone after it has completed.")
+    way_back = serializers.CharField(
+        allow_blank=True, help_text="How to undo the change, and until when. Empty if nothing would change."
+    )
+    expected_seconds = serializers.FloatField(help_text="How long the steps usually take, after any wait.")
+    waits_for = serializers.CharField(
+        allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
+    )
+    interrupts_engine = serializers.BooleanField()
+    warnings = serializers.ListField(
+        child=serializers.CharField(), help_text="What the change deletes, leaves unguarded, or does not bring back."
+    )
+    backups_deleted = serializers.IntegerField(help_text="How many existing backups it deletes, at once or later.")
+    cost = CostSchema(allow_null=True, help_text="Null without prices, or if nothing that is charged would change.")

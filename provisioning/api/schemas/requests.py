@@ -1,0 +1,162 @@
+"""Request bodies."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from rest_framework import serializers
+
+from provisioning.api.times import InstantField
+from provisioning.domain.enums import (
+    Stage,
+)
+from provisioning.domain.placement import LABEL, MAX_LABELS
+from provisioning.policy import DEFAULT_ARCHIVE_DAYS
+from provisioning.services.validation import SCHEDULE_BOUNDS
+from tenants.api.base import StrictSerializer
+from tenants.api.fields import ExpiryField, NameField, documented, one_of
+
+# Longer than any valid value. The services validate and word the errors; this only rejects oversized input.
+_MAX_TEXT = 1000
+
+_Stage = one_of(Stage)
+_Labels = documented(
+    serializers.ListField, type="array", maxItems=MAX_LABELS, items={"type": "string", "pattern": f"^{LABEL.pattern}$"}
+)
+
+
+def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
+    low, high = SCHEDULE_BOUNDS[name]
+    bounded = documented(serializers.IntegerField, type="integer", minimum=low, maximum=high)
+    return bounded(required=False, help_text=help_text)
+
+
+class ClusterCreation(StrictSerializer):
+    """A request for a new cluster.
+
+    `release` defaults to the channel's default. For a copy, it defaults to the release that wrote the data, if the
+    channel still has that.
+    """
+
+    name = NameField(allow_blank=False)
+    stage = _Stage(max_length=_MAX_TEXT)
+    region = serializers.CharField(
+        max_length=_MAX_TEXT,
+        required=False,
+        default="",
+        allow_blank=True,
+        help_text=(
+            "Default: the least utilized open region that has all the labels. With `from_backup` and no labels, the "
+            "backup's region is preferred."
+        ),
+    )
+    labels = _Labels(
+        child=serializers.CharField(max_length=_MAX_TEXT),
+        required=False,
+        default=list,
+        help_text="Labels that the region must have, such as country=de. A copy also gets its original's.",
+    )
+    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+    channel = serializers.CharField(max_length=_MAX_TEXT)
+    release = serializers.CharField(max_length=_MAX_TEXT, required=False, default="", allow_blank=True)
+    from_backup = serializers.UUIDField(
+        required=False,
+        default=None,
+        allow_null=True,
+        help_text="Create the cluster from this backup, in any region. The size must have the same partition count.",
+    )
+    from_cluster = serializers.UUIDField(
+        required=False,
+        allow_null=True,
+        help_text="Create a copy of this cluster as it was at `as_of`. It may be suspended, damaged or deleted.",
+    )
+    as_of = InstantField("The time of `from_cluster` to copy.", required=False, allow_null=True)
+    archive_days = _schedule_field(
+        "archive_days",
+        f"Days of point-in-time recovery; 0 for off. Default: {DEFAULT_ARCHIVE_DAYS} for the stage `prod` if the "
+        "release and the installation support it, otherwise 0.",
+    )
+
+    def validate(self, attrs: dict[str, Any]) -> dict[str, Any]:
+        """Require at most one source of data, and all of it."""
+        if attrs["from_backup"] and (attrs.get("from_cluster") or attrs.get("as_of")):
+            raise serializers.ValidationError({"from_backup": ["Give either this, or `from_cluster` and `as_of`."]})
+        for given, needed in (("from_cluster", "as_of"), ("as_of", "from_cluster")):
+            if attrs.get(given) and not attrs.get(needed):
+                raise serializers.ValidationError({needed: [f"This field is required with `{given}`."]})
+        return attrs
+
+
+class ClusterChange(StrictSerializer):
+    """The cluster settings to change."""
+
+    name = NameField(required=False, allow_blank=False)
+    stage = _Stage(max_length=_MAX_TEXT, required=False)
+    is_protected = serializers.BooleanField(required=False, help_text="Turning it off needs `clusters:delete`.")
+    backup_every_hours = _schedule_field(
+        "backup_every_hours",
+        "Hours between backups; 0 for manual only. A new schedule starts with an immediate backup.",
+    )
+    backups_kept = _schedule_field("backups_kept", "The scheduled backups to keep. Fewer need `clusters:delete`.")
+    drill_every_days = _schedule_field(
+        "drill_every_days", "Days between restore tests of the newest backup; 0 for manual only."
+    )
+    archive_days = _schedule_field(
+        "archive_days",
+        "Days of point-in-time recovery; 0 for off. Turning it on or off restarts the engine. Fewer days permanently "
+        "delete the older times, so lowering the value also needs the scope `clusters:delete`.",
+    )
+
+
+class Resize(StrictSerializer):
+    """The cluster's new size."""
+
+    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+
+
+class Upgrade(StrictSerializer):
+    """The release to upgrade to. It must be one of the cluster's `upgrades`."""
+
+    release = serializers.CharField(max_length=_MAX_TEXT)
+    without_backup = serializers.BooleanField(
+        required=False, default=False, help_text="If true, skip the backup before the upgrade."
+    )
+
+
+class Downgrade(StrictSerializer):
+    """The release to downgrade to. It must be one of the cluster's `downgrades`."""
+
+    release = serializers.CharField(max_length=_MAX_TEXT)
+    without_backup = serializers.BooleanField(
+        required=False, default=False, help_text="If true, skip the backup before the downgrade."
+    )
+
+
+class NewEngineStart(StrictSerializer):
+    """The cluster's size on the new engine."""
+
+    plan_type = serializers.CharField(
+        source="size",
+        max_length=_MAX_TEXT,
+        required=False,
+        help_text="Default: the current size. Required if the new engine cannot run its layout.",
+    )
+
+
+class BackupRestore(StrictSerializer):
+    """The backup to restore."""
+
+    backup = serializers.UUIDField(source="backup_id")
+
+
+class TimeRestore(StrictSerializer):
+    """The point in time to restore."""
+
+    as_of = InstantField("The time whose data the cluster gets.")
+
+
+class CredentialCreation(StrictSerializer):
+    """A credential for one cluster."""
+
+    name = NameField(allow_blank=False)
+    expires_at = ExpiryField()

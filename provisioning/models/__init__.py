@@ -1,0 +1,41 @@
+"""Models for the catalogue, clusters, operations, backups and orphans."""
+
+from provisioning.models.alerts import AlertSubscription
+from provisioning.models.catalogue import BACKEND_NAMES, Channel, Region, Release, Size
+from provisioning.models.clusters import (
+    IS_MANAGED,
+    IS_RESTORING,
+    MAX_BACKUP_PERIODS,
+    PINNED_NUMBERS,
+    Backup,
+    BackupQuerySet,
+    Cluster,
+    ClusterQuerySet,
+)
+from provisioning.models.installation import Announcement, Installation, Orphan
+from provisioning.models.operations import Operation, OperationStep
+from provisioning.models.sleep import SleepCalendar, SleepState
+
+__all__ = [
+    "BACKEND_NAMES",
+    "IS_MANAGED",
+    "IS_RESTORING",
+    "MAX_BACKUP_PERIODS",
+    "PINNED_NUMBERS",
+    "AlertSubscription",
+    "Announcement",
+    "Backup",
+    "BackupQuerySet",
+    "Channel",
+    "Cluster",
+    "ClusterQuerySet",
+    "Installation",
+    "Operation",
+    "OperationStep",
+    "Orphan",
+    "Region",
+    "Release",
+    "Size",
+    "SleepCalendar",
+    "SleepState",
+]

@@ -1,0 +1,171 @@
+"""The catalogue: regions, sizes, releases and channels."""
+
+from __future__ import annotations
+
+from django.contrib.postgres.fields import ArrayField
+from django.core.exceptions import ValidationError
+from django.db import models
+
+from provisioning.domain.enums import (
+    RegionState,
+)
+from provisioning.domain.placement import LABEL, RegionCapacity
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Gateway
+
+BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
+
+
+class Region(models.Model):
+    """Where clusters run: this machine, or one Kubernetes cluster."""
+
+    slug = models.SlugField(primary_key=True, max_length=32)
+    name = models.CharField(max_length=50)
+    backend = models.CharField(max_length=16, choices=BACKEND_NAMES)
+    domain = models.CharField(
+        max_length=100, help_text="A DNS name. With engines.example.com, clients reach CLUSTER-ID.engines.example.com."
+    )
+    is_open = models.BooleanField(default=True, help_text="Whether new clusters may be placed here.")
+    labels = ArrayField(
+        models.CharField(max_length=127),
+        default=list,
+        db_default=[],
+        blank=True,
+        help_text="Comma-separated, such as country=de. A new cluster can require labels.",
+    )
+    max_clusters = models.PositiveIntegerField(
+        null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
+    )
+    # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
+    cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
+    draining_since = models.DateTimeField(null=True, blank=True, editable=False)
+    maintenance_since = models.DateTimeField(null=True, blank=True, editable=False)
+    maintenance_note = models.CharField(max_length=200, default="", db_default="", blank=True, editable=False)
+    # Results of the clock process's check, which runs every ten seconds.
+    answered_at = models.DateTimeField(null=True, blank=True, editable=False)
+    unreachable_since = models.DateTimeField(null=True, blank=True, editable=False, db_column="silent_since")
+    unreachable_reason = models.CharField(
+        max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
+    )
+    # None until the first check, and in a region that fetches releases on demand.
+    installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
+    # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
+    # from a newer database, however far this one has counted since.
+    sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")
+
+    def __str__(self) -> str:
+        return self.name
+
+    def clean(self) -> None:
+        """Reject malformed labels, which no request could match."""
+        if invalid := [label for label in self.labels if not LABEL.fullmatch(label)]:
+            raise ValidationError(
+                {"labels": f"“{invalid[0]}” is not a valid label. Use name=value, such as country=de."}
+            )
+
+    @property
+    def capacity(self) -> RegionCapacity:
+        """The region's input to placement."""
+        return RegionCapacity(
+            slug=self.slug,
+            labels=frozenset(self.labels),
+            is_open=self.is_open,
+            draining_since=self.draining_since,
+            maintenance_since=self.maintenance_since,
+            unreachable_since=self.unreachable_since,
+            cluster_count=self.cluster_count,
+            max_clusters=self.max_clusters,
+            releases=self.installed_releases,
+        )
+
+    @property
+    def state(self) -> RegionState:
+        """The state that operators have set."""
+        if self.maintenance_since is not None:
+            return RegionState.MAINTENANCE
+        if self.draining_since is not None:
+            return RegionState.DRAINING
+        return RegionState.OPEN if self.is_open else RegionState.CLOSED
+
+
+class Size(models.Model):
+    """Resources and layout of a cluster."""
+
+    slug = models.SlugField(primary_key=True, max_length=32)
+    name = models.CharField(max_length=50)
+    nodes = models.PositiveSmallIntegerField(db_column="brokers")
+    partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
+    replication_factor = models.PositiveSmallIntegerField()
+    memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
+    disk_mib = models.PositiveIntegerField(verbose_name="disk in MiB")
+    # These two have no effect. Running nodes' digests contain them, so a change would restart those nodes.
+    heap_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    gateway = models.CharField(
+        max_length=12,
+        choices=[(gateway.value, gateway.value) for gateway in Gateway],
+        default=Gateway.EMBEDDED.value,
+        db_default=Gateway.EMBEDDED.value,
+        editable=False,
+    )
+    is_offered = models.BooleanField(default=True, verbose_name="available")
+
+    class Meta:
+        db_table = "provisioning_plantype"
+
+    def __str__(self) -> str:
+        return self.name
+
+    @property
+    def total_memory_mib(self) -> int:
+        """The memory of all nodes."""
+        return self.nodes * self.memory_mib
+
+    @property
+    def total_disk_mib(self) -> int:
+        """The disk of all nodes."""
+        return self.nodes * self.disk_mib
+
+
+class Release(models.Model):
+    """An engine release, the releases that can be upgraded to it, and those that it can be downgraded to."""
+
+    version = models.CharField(primary_key=True, max_length=20)
+    licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
+    # This has no effect: `releases.supports` knows it from the version.
+    serves_rest = models.BooleanField(default=False, db_default=False, editable=False)
+    upgrades_from = ArrayField(models.CharField(max_length=20), default=list, blank=True)
+    rolls_from = ArrayField(
+        models.CharField(max_length=20),
+        default=list,
+        db_default=[],
+        blank=True,
+        help_text="The releases from which a rolling upgrade, one node at a time, is possible.",
+    )
+    downgrades_to = ArrayField(
+        models.CharField(max_length=20),
+        default=list,
+        db_default=[],
+        blank=True,
+        help_text="Earlier releases that can read everything this release writes, backups included.",
+    )
+    is_offered = models.BooleanField(default=True, verbose_name="available")
+
+    def __str__(self) -> str:
+        return self.version
+
+    @property
+    def is_managed(self) -> bool:
+        """Whether Flowplane runs this release; see `releases.is_managed`."""
+        return is_managed(self.version)
+
+
+class Channel(models.Model):
+    """A line of releases that a cluster follows."""
+
+    slug = models.SlugField(primary_key=True, max_length=32)
+    name = models.CharField(max_length=50)
+    default_release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="+")
+    releases = models.ManyToManyField(Release, related_name="channels")
+
+    def __str__(self) -> str:
+        return self.name

@@ -1,0 +1,82 @@
+"""Operations and their steps."""
+
+from __future__ import annotations
+
+import uuid
+
+from django.db import models
+from django.db.models import Q
+from django.db.models.functions import Now
+
+from provisioning.domain.enums import (
+    OPEN_STATES,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+    label_of,
+)
+from provisioning.models.choices import choices_of
+from provisioning.models.clusters import Cluster
+from tenants.models import OwnedByOrganization
+
+
+class Operation(OwnedByOrganization):
+    """An accepted change and its steps, which show history and progress to users.
+
+    For programs, the cluster's `spec_generation` and `observed_generation` remain the source of truth.
+    """
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="operations")
+    kind = models.CharField(max_length=16, choices=choices_of(OperationKind))
+    state = models.CharField(max_length=12, choices=choices_of(OperationState), default=OperationState.PENDING.value)
+    changes = models.JSONField(default=dict)
+    # Written before a deletion starts: the kinds and names of the deleted resources, and the backups that are kept.
+    deletion_report = models.JSONField(null=True, blank=True, db_column="receipt")
+    spec_generation = models.PositiveIntegerField()
+    actor_kind = models.CharField(max_length=12)
+    actor_label = models.CharField(max_length=254, verbose_name="requested by")
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    started_at = models.DateTimeField(null=True, blank=True)
+    finished_at = models.DateTimeField(null=True, blank=True)
+    error_code = models.CharField(max_length=40, blank=True)
+    error_message = models.TextField(blank=True)
+    attempts = models.PositiveSmallIntegerField(default=1)
+
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(
+                fields=["cluster"],
+                condition=Q(state__in=[state.value for state in OPEN_STATES]),
+                name="operation_one_open",
+            )
+        ]
+        indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first")]
+
+    def __str__(self) -> str:
+        return f"{label_of(self.kind)}: {self.cluster}"
+
+
+class OperationStep(OwnedByOrganization):
+    """One step of an operation. `waits_for` comes from Flowplane or the region, never from the engine's log."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
+    position = models.PositiveSmallIntegerField()
+    kind = models.CharField(max_length=16, choices=choices_of(StepKind))
+    state = models.CharField(max_length=8, choices=choices_of(StepState), default=StepState.PENDING.value)
+    waits_for = models.TextField(blank=True)
+    started_at = models.DateTimeField(null=True, blank=True)
+    finished_at = models.DateTimeField(null=True, blank=True)
+    attempts = models.PositiveSmallIntegerField(default=0)
+
+    class Meta:
+        ordering = ["position"]
+        constraints = [models.UniqueConstraint(fields=["operation", "position"], name="step_position_once")]
+        indexes = [
+            models.Index(fields=["kind", "-finished_at"], condition=Q(state=StepState.DONE.value), name="step_history")
+        ]
+
+    def __str__(self) -> str:
+        return label_of(self.kind)
