@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, files, sleep, views
+from provisioning.api import archives, backups, files, former, sleep, views
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
 _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
@@ -22,9 +22,9 @@ urlpatterns = [
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),
     path(f"{_CLUSTER}/upgrade", views.UpgradeView.as_view(), name="cluster-upgrade"),
     path(f"{_CLUSTER}/downgrade", views.DowngradeView.as_view(), name="cluster-downgrade"),
-    path(f"{_CLUSTER}/start-on-new-engine", views.StartOnNewEngineView.as_view(), name="cluster-start-on-new-engine"),
-    path(f"{_CLUSTER}/stop-former-engine", views.StopFormerEngineView.as_view(), name="cluster-stop-former-engine"),
-    path(f"{_CLUSTER}/delete-former-data", views.DeleteFormerDataView.as_view(), name="cluster-delete-former-data"),
+    path(f"{_CLUSTER}/start-on-new-engine", former.StartOnNewEngineView.as_view(), name="cluster-start-on-new-engine"),
+    path(f"{_CLUSTER}/stop-former-engine", former.StopFormerEngineView.as_view(), name="cluster-stop-former-engine"),
+    path(f"{_CLUSTER}/delete-former-data", former.DeleteFormerDataView.as_view(), name="cluster-delete-former-data"),
     path(f"{_CLUSTER}/backups", backups.ClusterBackupsView.as_view(), name="cluster-backups"),
     path(f"{_CLUSTER}/restore-backup", backups.RestoreBackupView.as_view(), name="cluster-restore-backup"),
     path(f"{_CLUSTER}/archive", archives.ArchiveView.as_view(), name="cluster-archive"),

@@ -31,13 +31,7 @@ from provisioning.policy.backups import (
     is_backup_use_relevant,
     permission_for_backup,
 )
-from provisioning.policy.changes import (
-    Change,
-    change_refusal,
-    is_change_relevant,
-    permission_for_change,
-    second_backup_refusal,
-)
+from provisioning.policy.changes import Change, change_refusal, is_change_relevant, permission_for_change
 from provisioning.policy.operations import (
     ROLLOUT_KINDS,
     Control,
@@ -46,6 +40,7 @@ from provisioning.policy.operations import (
     is_control_relevant,
     permission_for_control,
 )
+from provisioning.policy.rules import second_backup_refusal
 from provisioning.policy.settings import destructive_settings
 from provisioning.policy.workflows import release_refusal, view_refusal
 

@@ -6,22 +6,29 @@ from collections.abc import Callable
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import FormerState, OperationKind, label_of
-from provisioning.domain.releases import version_order
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
-    DeletionProtected,
-    FormerEngineRunning,
-    NoFormerEngine,
-    NotAvailable,
-    NotCancellable,
-    OperationInProgress,
     TemporaryCluster,
     Unmanaged,
 )
-from provisioning.policy.archives import archiving_refusal
+from provisioning.policy.former import (
+    former_data_deletable,
+    former_engine_not_stopping,
+    has_former_engine,
+    is_former_data_deleted,
+    movable,
+)
+from provisioning.policy.rules import (
+    able_to_archive,
+    healthy,
+    idle,
+    no_rollout,
+    no_rollout_unless_failed,
+    undoable,
+    unprotected,
+)
 from tenants.roles import Permission
 
 
@@ -89,7 +96,7 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
         Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
         Change.START_NEW_ENGINE: not situation.is_managed and not situation.is_temporary,
         Change.STOP_FORMER: situation.is_observe_only and (former is None or former.is_running is not False),
-        Change.DELETE_FORMER: is_idle_with_data and not _is_former_data_deleted(situation),
+        Change.DELETE_FORMER: is_idle_with_data and not is_former_data_deleted(situation),
     }.get(change, True)
 
 
@@ -125,134 +132,20 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
     return AlreadyDeleting("This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again.")
 
 
-def _no_rollout(situation: Situation) -> OperationInProgress | None:
-    """Refuse a change during a rollout, so that the state to roll back to stays known."""
-    rollout = situation.rollout
-    if rollout is None:
-        return None
-    previous = rollout.previous_release
-    direction = "upgrade" if version_order(previous) < version_order(situation.release) else "downgrade"
-    what = f"The {direction} from {previous} to {situation.release}" if previous else "The restore of a backup"
-    if situation.operation is not None:
-        return OperationInProgress(f"{what} is in progress. Wait for it to finish, or cancel it while you still can.")
-    last_resort = " If it cannot be cancelled, restore a backup." if previous else ""
-    return OperationInProgress(f"{what} has failed. Retry or cancel it.{last_resort}")
-
-
-def _no_rollout_unless_failed(situation: Situation) -> OperationInProgress | None:
-    return None if situation.rollout and situation.rollout.has_failed_irreversibly else _no_rollout(situation)
-
-
-def _healthy(participle: str) -> Callable[[Situation], NotAvailable | None]:
-    def rule(situation: Situation) -> NotAvailable | None:
-        if situation.lifecycle is not Lifecycle.RUNNING:
-            advice = "Resume the cluster first."
-        elif situation.is_available:
-            return None
-        elif situation.region.maintenance_since is not None:
-            advice = "Try again when the region’s maintenance ends."
-        else:
-            advice = "This cluster’s conditions say what it is waiting for."
-        return NotAvailable(f"Only a healthy cluster can be {participle}. {advice}")
-
-    return rule
-
-
-def second_backup_refusal(*, is_backing_up: bool) -> OperationInProgress | None:
-    """Return why a cluster cannot start another backup, or None. It takes one at a time."""
-    if not is_backing_up:
-        return None
-    return OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
-
-
-def _idle(situation: Situation) -> OperationInProgress | None:
-    """Refuse a backup while an operation is open, because a backup must not supersede another change."""
-    if situation.operation is None:
-        return None
-    if refusal := second_backup_refusal(is_backing_up=situation.operation is OperationKind.BACK_UP):
-        return refusal
-    return OperationInProgress(
-        f"Another operation ({label_of(situation.operation).lower()}) is in progress. Take the backup when it has "
-        "finished."
-    )
-
-
-def _able_to_archive(situation: Situation) -> ControlPlaneError | None:
-    if situation.is_archiving:
-        return None
-    return archiving_refusal(situation.release, has_store=situation.has_store, advice="Upgrade the cluster first.")
-
-
-def _unprotected(situation: Situation) -> DeletionProtected | None:
-    if situation.is_protected:
-        return DeletionProtected("This cluster is protected against deletion. Turn off the protection first.")
-    return None
-
-
-def _undoable(situation: Situation) -> ControlPlaneError | None:
-    if situation.deletion is Deletion.NONE:
-        return NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
-    if situation.deletion is Deletion.FINAL:
-        return AlreadyDeleting("This deletion can no longer be undone: there is no undo window left.")
-    return None
-
-
-def _former_engine_not_stopping(situation: Situation) -> OperationInProgress | None:
-    if situation.former_state is FormerState.STOPPING:
-        return OperationInProgress(
-            "The former engine may still be serving. Complete the start on the new engine first."
-        )
-    return None
-
-
-def _has_former_engine(situation: Situation) -> NoFormerEngine | None:
-    if situation.former_engine is None:
-        return NoFormerEngine("This cluster has always run on Flowplane’s own engine, so it has no former one.")
-    return None
-
-
-def _movable(situation: Situation) -> ControlPlaneError | None:
-    if situation.is_managed:
-        return None
-    if situation.is_temporary:
-        return TemporaryCluster("This is a temporary copy from a restore test. It can only be stopped or deleted.")
-    if situation.former_state is FormerState.DELETING:
-        return OperationInProgress("The former engine’s data is being deleted. Wait until that is completed.")
-    return None
-
-
-def _former_data_deletable(situation: Situation) -> ControlPlaneError | None:
-    former = situation.former_engine
-    if former is None or _is_former_data_deleted(situation):
-        return None
-    if former.is_running is not False or former.state is FormerState.STOPPING:
-        return FormerEngineRunning("The former engine may still be running. Stop it, then delete its data.")
-    if not situation.is_managed:
-        return _unprotected(situation)
-    # The new engine keeps starting regardless, and may be waiting for the disk space that this frees.
-    is_busy = situation.operation not in (None, OperationKind.START_NEW_ENGINE)
-    busy = OperationInProgress("The cluster is being changed. Wait until that is completed, then delete the old data.")
-    return _unprotected(situation) or _no_rollout(situation) or (busy if is_busy else None)
-
-
-def _is_former_data_deleted(situation: Situation) -> bool:
-    return situation.former_state in (FormerState.DELETING, FormerState.DELETED)
-
-
 # What each change needs. The first rule that objects gives the answer.
 _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
-    Change.REVOKE_ACCESS: (_no_rollout,),
-    Change.SUSPEND: (_former_engine_not_stopping, _no_rollout),
-    Change.RESUME: (_no_rollout,),
-    Change.RESIZE: (_no_rollout,),
-    Change.UPGRADE: (_no_rollout, _healthy("upgraded")),
-    Change.DOWNGRADE: (_no_rollout, _healthy("downgraded")),
-    Change.BACK_UP: (_no_rollout, _healthy("backed up"), _idle),
-    Change.RESTORE_BACKUP: (_no_rollout_unless_failed,),
-    Change.SET_ARCHIVE: (_able_to_archive, _former_engine_not_stopping, _no_rollout),
-    Change.DELETE: (_unprotected,),
-    Change.UNDO_DELETION: (_undoable,),
-    Change.START_NEW_ENGINE: (_has_former_engine, _movable),
-    Change.STOP_FORMER: (_has_former_engine,),
-    Change.DELETE_FORMER: (_has_former_engine, _former_data_deletable),
+    Change.REVOKE_ACCESS: (no_rollout,),
+    Change.SUSPEND: (former_engine_not_stopping, no_rollout),
+    Change.RESUME: (no_rollout,),
+    Change.RESIZE: (no_rollout,),
+    Change.UPGRADE: (no_rollout, healthy("upgraded")),
+    Change.DOWNGRADE: (no_rollout, healthy("downgraded")),
+    Change.BACK_UP: (no_rollout, healthy("backed up"), idle),
+    Change.RESTORE_BACKUP: (no_rollout_unless_failed,),
+    Change.SET_ARCHIVE: (able_to_archive, former_engine_not_stopping, no_rollout),
+    Change.DELETE: (unprotected,),
+    Change.UNDO_DELETION: (undoable,),
+    Change.START_NEW_ENGINE: (has_former_engine, movable),
+    Change.STOP_FORMER: (has_former_engine,),
+    Change.DELETE_FORMER: (has_former_engine, former_data_deletable),
 }

@@ -17,18 +17,17 @@ from provisioning.selectors.backups import BackupDetail, backup, backups_of
 from provisioning.selectors.clusters import (
     ClusterDetail,
     DrillResult,
-    FormerEngineDetail,
     cluster,
     cluster_names,
     clusters_of,
     clusters_with_ids,
-    former_engine_of,
     load_channels,
     phase_of,
     with_operation,
 )
 from provisioning.selectors.deletion_limit import unrequested_deletions
 from provisioning.selectors.desired_state import desired_of, last_observed, ref_of
+from provisioning.selectors.former import FormerEngineDetail, former_engine_of
 from provisioning.selectors.notices import announcements
 from provisioning.selectors.operations import (
     OperationDetail,

@@ -19,7 +19,6 @@ from provisioning.conditions import archive_warning
 from provisioning.domain.enums import (
     Condition,
     ConditionType,
-    FormerState,
     OperationKind,
     Phase,
     is_true,
@@ -31,6 +30,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import Backup, Cluster, Region, Size
 from provisioning.selectors.desired_state import host_name_of
+from provisioning.selectors.former import FormerEngineDetail, former_engine_of
 from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
@@ -48,27 +48,6 @@ class DrillResult:
     verified_at: datetime
     recovery_seconds: float
     loss_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
-class FormerEngineDetail:
-    """The last observed state of a cluster's former engine. `is_running` is None before the first observation."""
-
-    release: str
-    state: FormerState
-    is_running: bool | None
-    observed_at: datetime | None
-    locations: Sequence[str]
-    backups: int
-
-    @property
-    def reason(self) -> str:
-        """Why Flowplane does not manage it."""
-        return (
-            f"Flowplane now has an engine of its own, and no longer runs release {self.release}. The new engine cannot "
-            "read the former one’s data or backups. They stay untouched until you delete them, and count towards no "
-            "limit."
-        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,21 +180,6 @@ def phase_of(row: Cluster) -> Phase:
         is_observed=row.observed_generation >= row.spec_generation,
         is_deleted=row.deleted_at is not None,
         undo_window_open=row.delete_after is not None and row.delete_after > annotated.now,
-    )
-
-
-def former_engine_of(row: Cluster, backups: int) -> FormerEngineDetail | None:
-    """Return the former engine's details. None if the cluster never had one, or nothing of it is left."""
-    state = FormerState(row.former_engine_state)
-    if is_managed(row.release_id) and not (row.former_engine_locations or backups or state is FormerState.STOPPING):
-        return None
-    return FormerEngineDetail(
-        release=row.former_engine_release or row.release_id,
-        state=state,
-        is_running=row.former_engine_runs,
-        observed_at=row.former_engine_observed_at,
-        locations=row.former_engine_locations,
-        backups=backups,
     )
 
 

@@ -6,19 +6,13 @@ from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
 from provisioning.services.clusters import (
     back_up_cluster,
-    cancel_operation,
     create_cluster,
-    delete_former_data,
     downgrade_cluster,
-    force_operation,
     request_deletion,
     resize_cluster,
     restore_backup,
     resume_cluster,
-    retry_operation,
     revoke_access,
-    start_on_new_engine,
-    stop_former_engine,
     suspend_cluster,
     undo_deletion,
     update_cluster,
@@ -26,7 +20,9 @@ from provisioning.services.clusters import (
 )
 from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
-from provisioning.services.former_engines import record_former_observation
+from provisioning.services.former.observations import record_former_observation
+from provisioning.services.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
+from provisioning.services.operation_requests import cancel_operation, force_operation, retry_operation
 from provisioning.services.points_in_time import create_cluster_as_of, restore_to_time
 from provisioning.services.previews import Preview, preview, preview_backup_deletion
 from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation

@@ -20,6 +20,7 @@ from provisioning.domain.spec import BackupRef, ClusterRequest
 from provisioning.errors import BackupNotUsable, OperationInProgress
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation, Release
 from provisioning.services import clusters
+from provisioning.services.changes import require_change
 from provisioning.services.previews import is_previewing
 from tenants.actor import Actor
 
@@ -30,7 +31,7 @@ def restore_to_time(
     *, actor: Actor, cluster_id: UUID, as_of: datetime, expected_generation: int | None = None
 ) -> Operation:
     """Replace a cluster's data with what it had at a time. Raises like `restore_backup` and `point_in_time`."""
-    clusters.require_change(actor, cluster_id, expected_generation, policy.Change.RESTORE_BACKUP)
+    require_change(actor, cluster_id, expected_generation, policy.Change.RESTORE_BACKUP)
 
     def restore(backup_id: UUID) -> Operation:
         return clusters.restore_backup(

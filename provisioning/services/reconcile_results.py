@@ -30,7 +30,8 @@ from provisioning.domain.enums import (
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills, former_engines
+from provisioning.services import backups, drills
+from provisioning.services.former import observations
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
 from tenants import audit
 from tenants import services as tenancy
@@ -136,9 +137,9 @@ def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> Non
     row = inputs.row
     changed = {name: value for name, value in _observed_fields(inputs, result).items() if value != getattr(row, name)}
     if result.former is not None:
-        changed |= former_engines.completed_fields(inputs, result.former)
+        changed |= observations.completed_fields(inputs, result.former)
     elif result.error_code == FormerEngineRestarted.code:
-        changed |= former_engines.RESTARTED_FIELDS
+        changed |= observations.RESTARTED_FIELDS
     due = result.due_in_seconds
     if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
         raise Fenced("Another reconciliation took over.")

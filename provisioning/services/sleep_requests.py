@@ -17,7 +17,8 @@ from provisioning.models import Cluster, SleepCalendar, SleepState
 from provisioning.policy import Change
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors import sleep as read
-from provisioning.services.clusters import lock_for_change, suspend_cluster
+from provisioning.services.changes import lock_for_change
+from provisioning.services.clusters import suspend_cluster
 from provisioning.services.sleep import request_checks
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind

@@ -65,11 +65,11 @@ def test_a_frozen_creation_locks_its_region_only_until_the_timeout(
         assert other.execute(region, [shared.folder.name]).fetchone() is not None
         return open_operation(*arguments, **kwargs)
 
-    monkeypatch.setattr("provisioning.services.clusters.open_operation", freeze_while_others_wait)
+    monkeypatch.setattr("provisioning.services.changes.open_operation", freeze_while_others_wait)
     with pytest.raises(InternalError) as caught:
         services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
     assert problems.problem_of(caught.value) == problems.DATABASE_UNAVAILABLE
-    monkeypatch.setattr("provisioning.services.clusters.open_operation", open_operation)
+    monkeypatch.setattr("provisioning.services.changes.open_operation", open_operation)
     assert not Cluster.objects.filter(organization=committed.organization).exists()
     services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
 

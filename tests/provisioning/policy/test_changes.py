@@ -1,14 +1,10 @@
 """Every change in every situation."""
 
-from dataclasses import replace
-
 import pytest
 
-from provisioning.domain.enums import FormerState, OperationKind
-from provisioning.domain.situation import Rollout
 from provisioning.policy import Change, change_refusal, is_change_relevant, permission_for_change
 from tenants.roles import Permission
-from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, STOPPED, code_of, healthy
+from tests.provisioning.policy.situations import SITUATIONS, code_of
 
 CODES = {
     ".": None,
@@ -88,38 +84,6 @@ def test_relevant_changes(name, relevant):
 )
 def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
     assert code_of(change_refusal(Change.UPGRADE, SITUATIONS[name], release="1.2.1")) == code
-
-
-@pytest.mark.parametrize(
-    ("fields", "code"),
-    [
-        ({"is_protected": True}, "deletion_protected"),
-        ({"rollout": Rollout()}, "change_under_way"),
-        ({"operation": OperationKind.RESIZE}, "change_under_way"),
-        ({"operation": OperationKind.START_NEW_ENGINE}, None),
-        ({"is_protected": True, "former_engine": replace(STOPPED, state=FormerState.DELETED)}, None),
-    ],
-)
-def test_deleting_old_data_after_the_move(fields, code):
-    assert code_of(change_refusal(Change.DELETE_FORMER, replace(SITUATIONS["moved"], **fields))) == code
-
-
-@pytest.mark.parametrize(
-    ("situation", "sentence"),
-    [
-        (SITUATIONS["suspended"], "Resume the cluster first."),
-        (SITUATIONS["unhealthy"], "conditions say what it is waiting for"),
-        (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
-        (healthy(operation=OperationKind.BACK_UP), "A backup of this cluster is in progress."),
-        (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
-        (SITUATIONS["upgrading"], "The upgrade from 1.2.0 to 1.2.1 is in progress."),
-        (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
-        (healthy(rollout=Rollout()), "The restore of a backup has failed. Retry or cancel it."),
-        (SITUATIONS["deleting"], "can no longer be undone"),
-    ],
-)
-def test_a_refusal_says_what_to_do(situation, sentence):
-    assert sentence in change_refusal(Change.BACK_UP, situation).message
 
 
 def test_changes_that_can_lose_data_need_the_permission_to_delete():

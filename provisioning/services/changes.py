@@ -1,0 +1,138 @@
+"""What every change of a cluster goes through: the row lock, the policy, its validator and the operation."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models.functions import Now
+
+from common.errors import NotFound
+from provisioning import policy
+from provisioning import selectors as read
+from provisioning.domain.enums import (
+    OPEN_STATES,
+    OperationKind,
+    OperationState,
+    StepKind,
+    label_of,
+)
+from provisioning.domain.situation import Situation
+from provisioning.errors import (
+    StaleGeneration,
+)
+from provisioning.models import Cluster, Operation
+from provisioning.policy import Change
+from provisioning.services.backups import request_backup
+from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
+from provisioning.services.validation import (
+    ChangeValidator,
+    now_of,
+)
+from tenants import audit
+from tenants.actor import Actor
+
+
+@transaction.atomic
+def apply_change(
+    actor: Actor,
+    cluster_id: UUID,
+    expected_generation: int | None,
+    requested: Change,
+    validator: ChangeValidator,
+    *,
+    former_validator: ChangeValidator | None = None,
+    release: str = "",
+) -> Operation:
+    """Under the row lock, ask the policy, validate the change and save it.
+
+    Args:
+        former_validator: replaces `validator` for a cluster on a former engine.
+        release: the target of an upgrade or downgrade.
+    """
+    row, situation = lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
+    change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
+    if not change.changes:
+        return _operation_for_noop(actor, row, change.kind)
+    for name, value in change.fields.items():
+        setattr(row, name, value)
+    row.spec_generation += 1
+    if change.kind is OperationKind.UPDATE:
+        # An update needs nothing from the region, so it neither clears a stall nor fences off a reconciliation.
+        Cluster.objects.filter(pk=row.pk).update(due_at=Now())
+    else:
+        make_due(row)
+    row.save(update_fields=[*change.fields, "spec_generation"])
+    operation = record_operation(actor, row, change.kind, change.steps, change.changes)
+    if change.backup is not None:
+        request_backup(row, change.backup)
+    return operation
+
+
+def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
+    """Return the unfinished operation that already targets the requested state, or a completed one without changes."""
+    current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
+    unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(kind=OperationKind.BACK_UP)
+    if kind is not OperationKind.UPDATE and (found := unfinished.first()):
+        return found
+    # A tool that repeatedly applies the same state must not flood the history.
+    earlier = current.filter(kind=OperationKind.UPDATE, changes={}, actor_label=actor.label).first()
+    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completion_fields())
+
+
+def _completion_fields() -> dict[str, Any]:
+    return {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
+
+
+def require_change(actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change) -> None:
+    """Raise what the change would raise whatever its arguments are. No lock is held afterwards."""
+    with transaction.atomic():
+        lock_for_change(actor, cluster_id, expected_generation, requested)
+        transaction.set_rollback(True)
+
+
+def lock_for_change(
+    actor: Actor, cluster_id: UUID, expected_generation: int | None, requested: Change, *, release: str = ""
+) -> tuple[Cluster, Situation]:
+    """Lock a cluster for a change. Raises why the actor may not make that change now."""
+    actor.require(policy.permission_for_change(requested))
+    row = _lock_cluster(actor, cluster_id, expected_generation)
+    situation = read.load_situation(row, now_of(row))
+    policy.enforce(policy.change_refusal(requested, situation, release=release))
+    return row, situation
+
+
+def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
+    rows = Cluster.objects.for_organization(actor.organization).live().select_for_update(of=("self",), no_key=True)
+    related = rows.select_related(
+        "audience", "region", "size", "release", "previous_release", "channel", "data_source"
+    ).annotate(now=Now())
+    row = related.filter(pk=cluster_id).first()
+    if row is None:
+        raise NotFound("There is no such cluster in this organization.")
+    if expected_generation is not None and expected_generation != row.spec_generation:
+        raise StaleGeneration(
+            f"The cluster has changed since you read it: it is at generation {row.spec_generation}, "
+            f"not {expected_generation}. Read it again and repeat your change.",
+            spec_generation=row.spec_generation,
+        )
+    return row
+
+
+def record_operation(
+    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes
+) -> Operation:
+    """Create the operation and the audit event for an accepted change."""
+    # An update needs nothing from the region. It completes immediately, and any open operation continues.
+    completion = _completion_fields() if kind is OperationKind.UPDATE or row.is_observe_only else {}
+    if kind is OperationKind.UPDATE:
+        ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
+        ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
+    elif kind is not OperationKind.CREATE:  # a new cluster has no operations to supersede
+        message = f"Superseded by a later change ({label_of(kind).lower()})."
+        supersede_operations(row, error_code="superseded", message=message)
+    operation = open_operation(actor, row, kind, steps, changes, **completion)
+    audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)
+    return operation
