@@ -16,6 +16,8 @@ from provisioning.planner import Action, RepairDrift
 _ARCHIVE_FAILING = "ArchiveFailing"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 _NAMES = tuple(field.name for field in fields(Condition))
+# A condition's status, reason and message.
+_Entry = tuple[ConditionStatus, str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,46 +70,21 @@ def derive(
             is the reason of each condition that repeats that message.
         message: what the cluster is waiting for, or what went wrong.
     """
-    unknown_reason = _camel_case(unobserved_reason)
-    available, reason = (
-        (ConditionStatus.UNKNOWN, unknown_reason) if observed is None else _availability(desired, observed)
-    )
-    applied = (ConditionStatus.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
-    available_message = "" if available is ConditionStatus.TRUE else message
-    if available is ConditionStatus.TRUE and observed and observed.client_failure:
-        available, reason, available_message = ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
-    if available is ConditionStatus.TRUE and observed and observed.archive_failure and desired.archives_log:
-        reason, available_message = _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
-    progress = "Converged" if action is None else _camel_case(action.step)
-    if held_reason:
-        reason = reason if available is ConditionStatus.TRUE else _camel_case(held_reason)
-        progress = _camel_case(held_reason) if _is_degraded(action, observed) else progress
-    entries = (
-        (ConditionType.ACCEPTED, ConditionStatus.TRUE, "Accepted", ""),
-        (ConditionType.APPLIED, *applied),
-        (ConditionType.AVAILABLE, available, reason, available_message),
-        (
-            ConditionType.UP_TO_DATE,
-            _status(observed is not None and action is None and not stalled_reason),
-            progress,
-            "" if action is None else _describe_action(action, observed, message),
-        ),
-        (
-            ConditionType.STALLED,
-            _status(bool(stalled_reason)),
-            _camel_case(stalled_reason) if stalled_reason else "NotStalled",
-            message if stalled_reason else "",
-        ),
-        (
-            ConditionType.DELETING,
-            _status(deletion_requested),
-            "Requested" if deletion_requested else "NotRequested",
-            "",
-        ),
-    )
+    unknown = (ConditionStatus.UNKNOWN, _camel_case(unobserved_reason))
+    available, reason, detail = (*unknown, message) if observed is None else _available(desired, observed, message)
+    if held_reason and available is not ConditionStatus.TRUE:
+        reason = _camel_case(held_reason)
+    is_up_to_date = observed is not None and action is None and not stalled_reason
+    entries = {
+        ConditionType.ACCEPTED: (ConditionStatus.TRUE, "Accepted", ""),
+        ConditionType.APPLIED: (*unknown, "") if observed is None else _applied(desired, observed),
+        ConditionType.AVAILABLE: (available, reason, detail),
+        ConditionType.UP_TO_DATE: (_status(is_up_to_date), *_progress(action, observed, held_reason, message)),
+        ConditionType.STALLED: _stalled(stalled_reason, message),
+        ConditionType.DELETING: _deleting(deletion_requested),
+    }
     return tuple(
-        Condition(kind, status, code, detail, observed_generation=desired.spec_generation)
-        for kind, status, code, detail in entries
+        Condition(kind, *entry, observed_generation=desired.spec_generation) for kind, entry in entries.items()
     )
 
 
@@ -164,16 +141,37 @@ def _describe_archive_failure(cause: str) -> str:
     )
 
 
-def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[ConditionStatus, str]:
+def _available(desired: DesiredCluster, observed: ObservedCluster, message: str) -> _Entry:
     """Return whether the engine serves clients. `UpToDate` reports whether it matches the desired state."""
     if desired.lifecycle is not Lifecycle.RUNNING:
-        return ConditionStatus.FALSE, _camel_case(desired.lifecycle)
-    if observed.available:
-        return ConditionStatus.TRUE, "PartitionsHealthy"
-    return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning"
+        return ConditionStatus.FALSE, _camel_case(desired.lifecycle), message
+    if not observed.available:
+        return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
+    if observed.client_failure:
+        return ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
+    if observed.archive_failure and desired.archives_log:
+        return ConditionStatus.TRUE, _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
+    return ConditionStatus.TRUE, "PartitionsHealthy", ""
 
 
-def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[ConditionStatus, str, str]:
+def _progress(
+    action: Action | None, observed: ObservedCluster | None, held_reason: str, message: str
+) -> tuple[str, str]:
+    if action is None:
+        return "Converged", ""
+    code = held_reason if held_reason and _is_degraded(action, observed) else action.step
+    return _camel_case(code), _describe_action(action, observed, message)
+
+
+def _stalled(code: str, message: str) -> _Entry:
+    return (ConditionStatus.TRUE, _camel_case(code), message) if code else (ConditionStatus.FALSE, "NotStalled", "")
+
+
+def _deleting(is_requested: bool) -> _Entry:
+    return _status(is_requested), "Requested" if is_requested else "NotRequested", ""
+
+
+def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
         return ConditionStatus.TRUE, "DigestMatches", ""
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
@@ -189,9 +187,9 @@ def _describe_action(action: Action, observed: ObservedCluster | None, message: 
     return f"{title}: {message}" if _is_degraded(action, observed) and message else title
 
 
-def _is_degraded(action: Action | None, observed: ObservedCluster | None) -> bool:
+def _is_degraded(action: Action, observed: ObservedCluster | None) -> bool:
     """Return whether the cluster serves while one of its nodes is down or unhealthy."""
-    if action is None or observed is None:
+    if observed is None:
         return False
     return observed.available and action.step in (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
 
