@@ -8,6 +8,9 @@ from django.conf import settings
 from django.http import HttpRequest
 from django.urls import reverse
 
+from console import buttons
+from provisioning.policy import Change
+from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -32,6 +35,60 @@ _ORGANIZATION_PAGES = (
     ("Audit", "audit", Permission.AUDIT_READ, ("audit",)),
     ("Settings", "organization", Permission.ORGANIZATION_READ, ("organization",)),
 )
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterPage:
+    """A page of a cluster, with its title as a tab, in the finder, or both.
+
+    A page marks a tab as current by setting `tab` in its context to that title in lower case.
+    """
+
+    url_name: str
+    needs: Permission | Change | None = None
+    tab: str = ""
+    finder: str = ""
+
+    def is_offered(self, cluster: ClusterDetail, actor: Actor) -> bool:
+        """Return whether the actor gets a link to this page."""
+        if isinstance(self.needs, Change):
+            return buttons.may_request(cluster, actor, self.needs)
+        return self.needs is None or self.needs in actor.permissions
+
+    def url(self, cluster: ClusterDetail) -> str:
+        """Return the page's address."""
+        return reverse(f"console:{self.url_name}", args=[cluster.row.pk])
+
+
+CLUSTER_PAGES = (
+    ClusterPage("cluster", tab="Overview"),
+    ClusterPage("view_processes", Permission.WORKFLOWS_READ, tab="Processes", finder="Processes"),
+    ClusterPage("view_instances", Permission.WORKFLOWS_READ, tab="Instances", finder="Instances"),
+    ClusterPage("view_monitors", Permission.WORKFLOWS_READ, tab="Monitors", finder="Monitors"),
+    ClusterPage("view_attention", Permission.WORKFLOWS_READ, tab="Attention", finder="Attention: stalls and incidents"),
+    ClusterPage("view_jobs", Permission.WORKFLOWS_READ, tab="Jobs", finder="Jobs and workers"),
+    ClusterPage("view_subscriptions", Permission.WORKFLOWS_READ, tab="Events"),
+    ClusterPage("view_messages", Permission.WORKFLOWS_READ, finder="Messages"),
+    ClusterPage("view_timers", Permission.WORKFLOWS_READ, finder="Timers"),
+    ClusterPage("view_received_events", Permission.WORKFLOWS_READ, finder="Received events"),
+    ClusterPage("view_sources", Permission.WORKFLOWS_READ, finder="Kafka sources"),
+    ClusterPage("view_repairs", Permission.WORKFLOWS_READ, finder="Repairs"),
+    ClusterPage("view_alerts", Permission.WORKFLOWS_READ, tab="Alerts", finder="Alerts and webhooks"),
+    ClusterPage("view_exports", Permission.WORKFLOWS_READ, tab="Exports", finder="Exports: search, events, traces"),
+    ClusterPage("cluster_connect", tab="Connect", finder="Connect"),
+    ClusterPage("credentials", Permission.CREDENTIALS_READ, tab="Credentials", finder="Credentials"),
+    ClusterPage("cluster_backups", tab="Backups", finder="Backups"),
+    ClusterPage("cluster_settings", Change.UPDATE, tab="Settings", finder="Settings"),
+)
+
+
+def cluster_tabs(cluster: ClusterDetail, actor: Actor, current_tab: str) -> list[Link]:
+    """Return the cluster's tabs that the actor can open."""
+    return [
+        Link(page.tab, page.url(cluster), page.tab.lower() == current_tab)
+        for page in CLUSTER_PAGES
+        if page.tab and page.is_offered(cluster, actor)
+    ]
 
 
 def organization_url(actor: Actor, page: str) -> str:

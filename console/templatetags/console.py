@@ -18,7 +18,7 @@ from django.utils.timesince import timesince
 
 from billing.pricing.money import format_money
 from common.errors import ControlPlaneError
-from console import buttons
+from console import buttons, navigation
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
 from console.browsers import browser_name
@@ -90,6 +90,9 @@ def button_menu(row: Sequence[buttons.Button]) -> dict[str, Any]:
     """Render the main buttons, and the menu “More” with all others."""
     leading = buttons.leading(row)
     return {"leading": leading, **button_row([button for button in row if button not in leading])}
+
+
+register.simple_tag(navigation.cluster_tabs)
 
 
 @register.simple_tag

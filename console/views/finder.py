@@ -15,13 +15,11 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
-from console import buttons
 from console.labels import title_of
-from console.navigation import account_links, organization_links, organization_url
+from console.navigation import CLUSTER_PAGES, account_links, organization_links, organization_url
 from console.views.common import organization_page
 from provisioning import selectors, workflows
 from provisioning.errors import NoView
-from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants import selectors as tenancy
 from tenants.actor import Actor
@@ -31,20 +29,6 @@ from tenants.roles import Permission
 _MAX_MATCHES = 12
 # Each takes a request of its own, and a question to its view.
 _MAX_SEARCHED_VIEWS = 10
-_VIEW_PAGES = (
-    ("Processes", "view_processes"),
-    ("Instances", "view_instances"),
-    ("Monitors", "view_monitors"),
-    ("Attention: stalls and incidents", "view_attention"),
-    ("Jobs and workers", "view_jobs"),
-    ("Messages", "view_messages"),
-    ("Timers", "view_timers"),
-    ("Received events", "view_received_events"),
-    ("Kafka sources", "view_sources"),
-    ("Repairs", "view_repairs"),
-    ("Alerts and webhooks", "view_alerts"),
-    ("Exports: search, events, traces", "view_exports"),
-)
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 
 
@@ -176,16 +160,9 @@ def _candidates(actor: Actor, query: str, *, current_id: str) -> Sequence[Cluste
 
 
 def _cluster_pages(actor: Actor, detail: ClusterDetail) -> Iterator[FinderEntry]:
-    pages = (
-        *((title, page, Permission.WORKFLOWS_READ in actor.permissions) for title, page in _VIEW_PAGES),
-        ("Connect", "cluster_connect", True),
-        ("Credentials", "credentials", Permission.CREDENTIALS_READ in actor.permissions),
-        ("Backups", "cluster_backups", True),
-        ("Settings", "cluster_settings", buttons.may_request(detail, actor, Change.UPDATE)),
-    )
-    for title, page, is_offered in pages:
-        if is_offered:
-            yield FinderEntry(title, detail.row.name, _url(page, detail.row.pk))
+    for page in CLUSTER_PAGES:
+        if page.finder and page.is_offered(detail, actor):
+            yield FinderEntry(page.finder, detail.row.name, page.url(detail))
 
 
 def _credentials(actor: Actor, clusters: list[ClusterDetail]) -> Iterator[FinderEntry]:
