@@ -153,7 +153,7 @@ ENQUEUE_MANUALLY = _ENQUEUE.format(reset=", deaths = 0", unless="")
 
 # Clusters for display: select the rows first, then join their relations and derived values. As a query set, each read
 # takes 5 ms of CPU to compile, and the server needs as long again to plan it.
-_VIEW = """
+_DETAIL = """
 SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
     ARRAY(
         SELECT following.version FROM provisioning_release AS following
@@ -201,14 +201,14 @@ _NEWEST_FIRST = _LISTED + " {after} ORDER BY created_at DESC, id DESC LIMIT {lim
 _AFTER = "AND (created_at, id) < (%(created_at)s, %(id)s)"
 
 
-def view_statement(columns: str) -> str:
+def detail_statement(columns: str) -> str:
     """Return SQL that reads one cluster of an organization; see `selectors.cluster`."""
-    return _VIEW.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
+    return _DETAIL.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
 
 
 def chosen_statement(columns: str) -> str:
     """Return SQL that reads several clusters of an organization; see `selectors.clusters_with_ids`."""
-    return _VIEW.format(columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])", **_ENGINES)
+    return _DETAIL.format(columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])", **_ENGINES)
 
 
 def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterable[str] = ()) -> str:
@@ -219,7 +219,7 @@ def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterab
     """
     which = "".join(f"{column} = %({column})s AND " for column in matching)
     which += _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
-    return _VIEW.format(columns=columns, which=which, **_ENGINES)
+    return _DETAIL.format(columns=columns, which=which, **_ENGINES)
 
 
 # One operation. Its steps and the organization's step history are read separately.

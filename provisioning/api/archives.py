@@ -9,7 +9,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from provisioning import selectors, services
-from provisioning.api import represent, schemas
+from provisioning.api import schemas
 from provisioning.api.base import ActorView, ClusterActionView, describe_action
 from provisioning.api.queries import ArchiveQuery
 from tenants.api.strict import accepts
@@ -28,7 +28,9 @@ class ArchiveView(ActorView):
         """Return the range of restorable times, also for a deleted cluster. With `as_of`, add what was running then."""
         as_of = self.query.get("as_of")
         point = selectors.point_in_time(self.actor, cluster_id, as_of) if as_of else None
-        body = represent.archive(selectors.restorable_range(self.actor, cluster_id), point)
+        body = schemas.ArchiveSchema.build(
+            schemas.ArchiveDetail(selectors.restorable_range(self.actor, cluster_id), point)
+        )
         return Response(body, headers={"Cache-Control": "no-store"})
 
 

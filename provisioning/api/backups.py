@@ -10,7 +10,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from provisioning import selectors, services
-from provisioning.api import represent, schemas
+from provisioning.api import schemas
 from provisioning.api.base import (
     ACCEPTED,
     IF_MATCH,
@@ -38,7 +38,7 @@ class ClusterBackupsView(WriteView):
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Return the cluster's backups, newest first."""
         selectors.cluster(self.actor, cluster_id)
-        return page_response(selectors.backups_of(self.actor, self.page, cluster_id), represent.backup)
+        return page_response(selectors.backups_of(self.actor, self.page, cluster_id), schemas.BackupSchema.build)
 
     @extend_schema(
         operation_id="back_up_cluster",
@@ -76,7 +76,7 @@ class BackupsView(ActorView):
     @accepts(BackupQuery)
     def get(self, request: Request) -> Response:
         """Return the organization's backups, newest first, including those of deleted clusters."""
-        return page_response(selectors.backups_of(self.actor, self.page), represent.backup)
+        return page_response(selectors.backups_of(self.actor, self.page), schemas.BackupSchema.build)
 
 
 class BackupView(WriteView):
@@ -85,7 +85,7 @@ class BackupView(WriteView):
     @extend_schema(operation_id="get_backup", summary="Read a backup", responses=schemas.BackupSchema)
     def get(self, request: Request, backup_id: UUID) -> Response:
         """Return the backup's metadata. Its data stays in the backup store and never passes through this API."""
-        return Response(represent.backup(selectors.backup(self.actor, backup_id)))
+        return Response(schemas.BackupSchema.build(selectors.backup(self.actor, backup_id)))
 
     @extend_schema(
         operation_id="delete_backup",
@@ -102,9 +102,9 @@ class BackupView(WriteView):
         """Delete the backup permanently. Fails while a cluster is being restored from it."""
         if self.is_dry_run:
             preview = services.preview_backup_deletion(actor=self.actor, backup_id=backup_id)
-            return Response(represent.preview(preview))
+            return Response(schemas.PreviewSchema.build(preview))
         services.delete_backup(actor=self.actor, backup_id=backup_id)
-        return Response(represent.backup(selectors.backup(self.actor, backup_id)), status.HTTP_202_ACCEPTED)
+        return Response(schemas.BackupSchema.build(selectors.backup(self.actor, backup_id)), status.HTTP_202_ACCEPTED)
 
 
 class DrillView(WriteView):

@@ -18,7 +18,7 @@ from rest_framework.views import APIView
 
 from common.errors import InvalidRequest
 from provisioning import selectors, services
-from provisioning.api import represent, schemas
+from provisioning.api import schemas
 from provisioning.api.queries import DryRunQuery
 from tenants.actor import Actor
 from tenants.api.base import actor_in, read_body
@@ -81,14 +81,16 @@ class WriteView(ActorView):
     def submit(self, service: Callable[..., Any], **arguments: Any) -> Response:
         """Call a service that returns an operation, or preview the call in a dry run."""
         if self.is_dry_run:
-            return Response(represent.preview(services.preview(service, actor=self.actor, **arguments)))
+            return Response(schemas.PreviewSchema.build(services.preview(service, actor=self.actor, **arguments)))
         return self.accepted_response(service(actor=self.actor, **arguments).pk)
 
     def accepted_response(self, operation_id: UUID) -> Response:
         """Return a 202 response with the operation and its URL."""
-        view = selectors.operation(self.actor, operation_id)
+        detail = selectors.operation(self.actor, operation_id)
         return Response(
-            represent.operation(view), status.HTTP_202_ACCEPTED, headers={"Location": operation_url(operation_id)}
+            schemas.OperationSchema.build(detail),
+            status.HTTP_202_ACCEPTED,
+            headers={"Location": operation_url(operation_id)},
         )
 
 

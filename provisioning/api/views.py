@@ -13,7 +13,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from provisioning import selectors, services
-from provisioning.api import represent, schemas
+from provisioning.api import schemas
 from provisioning.api.base import (
     ACCEPTED,
     IF_MATCH,
@@ -60,7 +60,7 @@ class CatalogueView(ActorView):
         """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
         options = selectors.catalogue()
         offers = size_offers(self.actor, [*options.sizes, *options.unsupported_sizes])
-        return Response(represent.catalogue(options, offers))
+        return Response(schemas.CatalogueSchema.build(schemas.PricedCatalogue(options, offers)))
 
 
 class ClustersView(WriteView):
@@ -74,7 +74,7 @@ class ClustersView(WriteView):
     @accepts(ClusterQuery)
     def get(self, request: Request) -> Response:
         """Return the organization's clusters, newest first."""
-        return page_response(selectors.clusters_of(self.actor, self.page), represent.cluster)
+        return page_response(selectors.clusters_of(self.actor, self.page), schemas.ClusterSchema.build)
 
     @extend_schema(
         operation_id="create_cluster",
@@ -97,14 +97,14 @@ class ClustersView(WriteView):
             service = partial(services.create_cluster_as_of, source_id=source_id, as_of=as_of)
         create = partial(service, actor=self.actor, request=cluster_request, archive_days=archive_days)
         if self.is_dry_run:
-            return Response(represent.preview(services.preview(create)))
+            return Response(schemas.PreviewSchema.build(services.preview(create)))
         operation = create()
-        view = selectors.cluster(self.actor, operation.cluster_id)
+        detail = selectors.cluster(self.actor, operation.cluster_id)
         payload = {
-            "cluster": represent.cluster(view),
-            "operation": represent.operation(selectors.operation(self.actor, operation.pk)),
+            "cluster": schemas.ClusterSchema.build(detail),
+            "operation": schemas.OperationSchema.build(selectors.operation(self.actor, operation.pk)),
         }
-        headers = {"Location": operation_url(operation.pk), "ETag": etag_of(view.row.spec_generation)}
+        headers = {"Location": operation_url(operation.pk), "ETag": etag_of(detail.row.spec_generation)}
         return Response(payload, status.HTTP_202_ACCEPTED, headers=headers)
 
 
@@ -114,8 +114,8 @@ class ClusterView(WriteView):
     @extend_schema(operation_id="get_cluster", summary="Read a cluster", responses=schemas.ClusterSchema)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Return the cluster, with an ETag to use in `If-Match`."""
-        view = selectors.cluster(self.actor, cluster_id)
-        return Response(represent.cluster(view), headers={"ETag": etag_of(view.row.spec_generation)})
+        detail = selectors.cluster(self.actor, cluster_id)
+        return Response(schemas.ClusterSchema.build(detail), headers={"ETag": etag_of(detail.row.spec_generation)})
 
     @extend_schema(
         operation_id="update_cluster",
@@ -228,7 +228,7 @@ class ClusterOperationsView(ActorView):
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Return the cluster's operations, newest first."""
         selectors.cluster(self.actor, cluster_id)
-        return page_response(selectors.operations_of(self.actor, self.page, cluster_id), represent.operation)
+        return page_response(selectors.operations_of(self.actor, self.page, cluster_id), schemas.OperationSchema.build)
 
 
 class OperationsView(ActorView):
@@ -238,7 +238,7 @@ class OperationsView(ActorView):
     @accepts(OperationQuery)
     def get(self, request: Request) -> Response:
         """Return the organization's operations, newest first."""
-        return page_response(selectors.operations_of(self.actor, self.page), represent.operation)
+        return page_response(selectors.operations_of(self.actor, self.page), schemas.OperationSchema.build)
 
 
 class OperationView(ActorView):
@@ -247,7 +247,7 @@ class OperationView(ActorView):
     @extend_schema(operation_id="get_operation", summary="Read an operation", responses=schemas.OperationSchema)
     def get(self, request: Request, operation_id: UUID) -> Response:
         """Return the operation with its verdict, its steps, and what each step is waiting for."""
-        return Response(represent.operation(selectors.operation(self.actor, operation_id)))
+        return Response(schemas.OperationSchema.build(selectors.operation(self.actor, operation_id)))
 
 
 class RetryView(WriteView):

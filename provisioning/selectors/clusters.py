@@ -129,7 +129,7 @@ def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
     """
     actor.require(Permission.CLUSTERS_READ)
     parameters = {"organization_id": actor.organization, "cluster_id": cluster_id}
-    values = sql.fetch(_view_statement(), parameters)
+    values = sql.fetch(_detail_statement(), parameters)
     if values is None:
         raise NotFound("There is no such cluster in this organization.")
     return _cluster_detail(_build_cluster(values))
@@ -184,8 +184,8 @@ def phase_of(row: Cluster) -> Phase:
 
 
 @cache
-def _view_statement() -> str:
-    return sql.view_statement(sql.columns_of(_CLUSTER_TABLES))
+def _detail_statement() -> str:
+    return sql.detail_statement(sql.columns_of(_CLUSTER_TABLES))
 
 
 @lru_cache(maxsize=256)

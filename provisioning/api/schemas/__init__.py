@@ -1,7 +1,7 @@
 """The bodies of requests and responses. The OpenAPI document is made from the same classes."""
 
-from provisioning.api.schemas.backups import ArchiveSchema, BackupSchema
-from provisioning.api.schemas.catalogue import CatalogueSchema
+from provisioning.api.schemas.backups import ArchiveDetail, ArchiveSchema, BackupSchema
+from provisioning.api.schemas.catalogue import CatalogueSchema, PricedCatalogue
 from provisioning.api.schemas.clusters import ClusterSchema, CreatedClusterSchema
 from provisioning.api.schemas.credentials import NewClusterCredentialSchema, NewClusterSecretSchema
 from provisioning.api.schemas.operations import OperationSchema, PreviewSchema
@@ -18,6 +18,7 @@ from provisioning.api.schemas.requests import (
 )
 
 __all__ = [
+    "ArchiveDetail",
     "ArchiveSchema",
     "BackupRestore",
     "BackupSchema",
@@ -33,6 +34,7 @@ __all__ = [
     "NewEngineStart",
     "OperationSchema",
     "PreviewSchema",
+    "PricedCatalogue",
     "Resize",
     "TimeRestore",
     "Upgrade",

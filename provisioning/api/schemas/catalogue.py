@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
+from provisioning.api.schemas.base import ResponseSchema
 from provisioning.domain.enums import (
     Stage,
 )
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Gateway
+from provisioning.selectors import Catalogue
+from provisioning.selectors.costs import SizeOffers
+
+if TYPE_CHECKING:
+    from provisioning.models import Channel, Release, Size
 
 
-class RegionSchema(serializers.Serializer[Any]):
+class PricedCatalogue(NamedTuple):
+    """The options for a new cluster, and what each size costs the caller."""
+
+    options: Catalogue
+    offers: SizeOffers
+
+
+class RegionSchema(ResponseSchema):
     """A region that currently accepts new clusters."""
 
     slug = serializers.CharField()
@@ -22,28 +36,41 @@ class RegionSchema(serializers.Serializer[Any]):
         child=serializers.CharField(), help_text="The region's properties, such as country=de."
     )
     releases = serializers.ListField(
-        child=serializers.CharField(), allow_null=True, help_text="The only releases that it can run; null for any."
+        source="installed_releases",
+        child=serializers.CharField(),
+        allow_null=True,
+        help_text="The only releases that it can run; null for any.",
     )
     maintenance_since = serializers.DateTimeField(
         allow_null=True, help_text="When maintenance started. Changes are accepted and wait until it ends."
     )
     silent_since = serializers.DateTimeField(
+        source="unreachable_since",
         allow_null=True,
         help_text="When the region became unreachable. The state of its clusters is unknown, and changes wait.",
     )
 
 
+class _OfferedSize(NamedTuple):
+    row: Size
+    is_available: bool
+    monthly_price: int | None
+    currency: str | None
+    exceeds_limit: bool
+    gateway: Gateway = Gateway.EMBEDDED
+
+
 @extend_schema_serializer(deprecate_fields=["gateway"])
-class PlanTypeSchema(serializers.Serializer[Any]):
+class PlanTypeSchema(ResponseSchema):
     """A cluster size: its layout and resources. Memory and disk are in MiB."""
 
-    slug = serializers.CharField()
-    name = serializers.CharField()
-    brokers = serializers.IntegerField()
-    partitions = serializers.IntegerField(help_text="Fixed when a cluster is created.")
-    replication_factor = serializers.IntegerField()
-    memory_mib = serializers.IntegerField()
-    disk_mib = serializers.IntegerField()
+    slug = serializers.CharField(source="row.slug")
+    name = serializers.CharField(source="row.name")
+    brokers = serializers.IntegerField(source="row.nodes")
+    partitions = serializers.IntegerField(source="row.partitions", help_text="Fixed when a cluster is created.")
+    replication_factor = serializers.IntegerField(source="row.replication_factor")
+    memory_mib = serializers.IntegerField(source="row.memory_mib")
+    disk_mib = serializers.IntegerField(source="row.disk_mib")
     gateway = serializers.ChoiceField(
         choices=[item.value for item in Gateway],
         help_text="Always embedded: every node serves clients.",
@@ -58,7 +85,7 @@ class PlanTypeSchema(serializers.Serializer[Any]):
     exceeds_limit = serializers.BooleanField(help_text="Whether the plan has too little memory or disk left for it.")
 
 
-class ReleaseSchema(serializers.Serializer[Any]):
+class ReleaseSchema(ResponseSchema):
     """An engine release."""
 
     version = serializers.CharField()
@@ -72,20 +99,46 @@ class ReleaseSchema(serializers.Serializer[Any]):
     )
     serves_rest = serializers.BooleanField(help_text="Whether its clusters have `endpoint.rest`: from 1.3.0 on.")
 
+    @staticmethod
+    def read_licence_allows(release: Release) -> str:
+        return "Any stage and any use."
 
-class ChannelSchema(serializers.Serializer[Any]):
+    @staticmethod
+    def read_serves_rest(release: Release) -> bool:
+        return supports(release.version, Feature.REST)
+
+
+class ChannelSchema(ResponseSchema):
     """A line of releases."""
 
     slug = serializers.CharField()
     name = serializers.CharField()
-    default_release = serializers.CharField()
+    default_release = serializers.CharField(source="default_release_id")
     releases = ReleaseSchema(many=True)
 
+    @staticmethod
+    def read_releases(channel: Channel) -> list[dict[str, Any]]:
+        return [ReleaseSchema.build(release) for release in channel.releases.all()]
 
-class CatalogueSchema(serializers.Serializer[Any]):
+
+class CatalogueSchema(ResponseSchema):
     """The options available for a new cluster."""
 
-    regions = RegionSchema(many=True)
+    regions = RegionSchema(source="options.regions", many=True)
     plan_types = PlanTypeSchema(many=True)
-    channels = ChannelSchema(many=True)
+    channels = ChannelSchema(source="options.channels", many=True)
     stages = serializers.ListField(child=serializers.ChoiceField(choices=[item.value for item in Stage]))
+
+    @staticmethod
+    def read_stages(catalogue: PricedCatalogue) -> list[Stage]:
+        return list(Stage)
+
+    @staticmethod
+    def read_plan_types(catalogue: PricedCatalogue) -> list[dict[str, Any]]:
+        options, offers = catalogue
+        sizes = []
+        for row in (*options.sizes, *options.unsupported_sizes):
+            offer = offers.by_size[row.slug]
+            exceeds_limit = offer.exceeds is not None
+            sizes.append(_OfferedSize(row, row in options.sizes, offer.monthly_price, offers.currency, exceeds_limit))
+        return [PlanTypeSchema.build(size) for size in sizes]

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Any
 
 from rest_framework import serializers
 
+from provisioning.api.schemas.base import ResponseSchema, SecondsField
 from provisioning.api.schemas.operations import OperationSchema
 from provisioning.domain.enums import (
     ConditionStatus,
@@ -14,9 +16,10 @@ from provisioning.domain.enums import (
     Stage,
 )
 from provisioning.domain.spec import Lifecycle
+from provisioning.selectors import ClusterDetail
 
 
-class ConditionSchema(serializers.Serializer[Any]):
+class ConditionSchema(ResponseSchema):
     """One fact about a cluster."""
 
     type = serializers.ChoiceField(choices=[item.value for item in ConditionType])
@@ -36,57 +39,59 @@ class EndpointSchema(serializers.Serializer[Any]):
     )
 
 
-class SizeSchema(serializers.Serializer[Any]):
+class SizeSchema(ResponseSchema):
     """A cluster's layout and resources. Memory and disk are in MiB per node."""
 
-    brokers = serializers.IntegerField()
+    brokers = serializers.IntegerField(source="size.nodes")
     partitions = serializers.IntegerField()
-    replication_factor = serializers.IntegerField()
-    memory_mib = serializers.IntegerField()
-    disk_mib = serializers.IntegerField()
+    replication_factor = serializers.IntegerField(source="size.replication_factor")
+    memory_mib = serializers.IntegerField(source="size.memory_mib")
+    disk_mib = serializers.IntegerField(source="size.disk_mib")
 
 
-class ProofSchema(serializers.Serializer[Any]):
+class ProofSchema(ResponseSchema):
     """The result of the cluster's last successful restore test."""
 
-    backup = serializers.UUIDField()
+    backup = serializers.UUIDField(source="backup_id")
     verified_at = serializers.DateTimeField()
-    recovery_seconds = serializers.FloatField(help_text="Time from the request until the copy was healthy.")
-    loss_seconds = serializers.FloatField(help_text="Data loss: the backup's age when the test started.")
+    recovery_seconds = SecondsField(help_text="Time from the request until the copy was healthy.")
+    loss_seconds = SecondsField(help_text="Data loss: the backup's age when the test started.")
 
 
-class DataSourceSchema(serializers.Serializer[Any]):
+class DataSourceSchema(ResponseSchema):
     """The backup that a cluster's data came from."""
 
-    backup = serializers.UUIDField()
+    backup = serializers.UUIDField(source="pk")
     cluster_id = serializers.UUIDField(help_text="The cluster that was backed up.")
 
 
-class FormerEngineSchema(serializers.Serializer[Any]):
+class FormerEngineSchema(ResponseSchema):
     """An engine that Flowplane ran before it had its own, or that engine's remaining data."""
 
     release = serializers.CharField()
     reason = serializers.CharField(help_text="Why Flowplane does not manage it.")
     is_running = serializers.BooleanField(allow_null=True, help_text="As of `seen_at`; null before the first check.")
-    seen_at = serializers.DateTimeField(allow_null=True)
-    data_locations = serializers.ListField(child=serializers.CharField(), help_text="Its folders or volumes.")
+    seen_at = serializers.DateTimeField(source="observed_at", allow_null=True)
+    data_locations = serializers.ListField(
+        source="locations", child=serializers.CharField(), help_text="Its folders or volumes."
+    )
     backups = serializers.IntegerField(help_text="The number of its completed backups in the store.")
 
 
-class ClusterSchema(serializers.Serializer[Any]):
+class ClusterSchema(ResponseSchema):
     """An engine cluster.
 
     It is in its desired state when `observed_generation` equals `spec_generation` and both UpToDate and Available are
     True. Available alone means that clients are being served, which includes during a rolling restart.
     """
 
-    id = serializers.UUIDField()
-    name = serializers.CharField()
-    stage = serializers.ChoiceField(choices=[item.value for item in Stage])
-    region = serializers.CharField()
-    plan_type = serializers.CharField()
-    channel = serializers.CharField()
-    release = serializers.CharField()
+    id = serializers.UUIDField(source="row.pk")
+    name = serializers.CharField(source="row.name")
+    stage = serializers.ChoiceField(source="row.stage", choices=[item.value for item in Stage])
+    region = serializers.CharField(source="row.region_id")
+    plan_type = serializers.CharField(source="row.size_id")
+    channel = serializers.CharField(source="row.channel_id")
+    release = serializers.CharField(source="row.release_id")
     is_managed = serializers.BooleanField(
         help_text="False for a cluster on a release that Flowplane does not run any more; see `former_engine`."
     )
@@ -100,37 +105,70 @@ class ClusterSchema(serializers.Serializer[Any]):
     downgrades = serializers.ListField(
         child=serializers.CharField(), help_text="Releases in its channel that it can be downgraded to now."
     )
-    partitions = serializers.IntegerField()
-    size = SizeSchema()
-    lifecycle = serializers.ChoiceField(choices=[item.value for item in Lifecycle])
+    partitions = serializers.IntegerField(source="row.partitions")
+    size = SizeSchema(source="row")
+    lifecycle = serializers.ChoiceField(source="row.lifecycle", choices=[item.value for item in Lifecycle])
     phase = serializers.ChoiceField(
         choices=[item.value for item in Phase], help_text="For display only. Do not branch on it."
     )
     labels = serializers.ListField(
-        child=serializers.CharField(), help_text="Labels that its region, and that of each copy, must have."
+        source="row.required_labels",
+        child=serializers.CharField(),
+        help_text="Labels that its region, and that of each copy, must have.",
     )
-    is_protected = serializers.BooleanField()
+    is_protected = serializers.BooleanField(source="row.is_protected")
     delete_after = serializers.DateTimeField(allow_null=True)
-    spec_generation = serializers.IntegerField()
-    observed_generation = serializers.IntegerField()
+    spec_generation = serializers.IntegerField(source="row.spec_generation")
+    observed_generation = serializers.IntegerField(source="row.observed_generation")
     conditions = ConditionSchema(many=True)
     endpoint = EndpointSchema(allow_null=True)
-    backup_every_hours = serializers.IntegerField(help_text="Hours between backups; 0 for manual only.")
-    backups_kept = serializers.IntegerField(help_text="The number of scheduled backups to keep.")
-    drill_every_days = serializers.IntegerField(help_text="Days between restore tests; 0 for manual only.")
-    archive_days = serializers.IntegerField(help_text="Days of point-in-time recovery; 0 for off.")
+    backup_every_hours = serializers.IntegerField(
+        source="row.backup_every_hours", help_text="Hours between backups; 0 for manual only."
+    )
+    backups_kept = serializers.IntegerField(
+        source="row.backups_kept", help_text="The number of scheduled backups to keep."
+    )
+    drill_every_days = serializers.IntegerField(
+        source="row.drill_every_days", help_text="Days between restore tests; 0 for manual only."
+    )
+    archive_days = serializers.IntegerField(
+        source="row.archive_days", help_text="Days of point-in-time recovery; 0 for off."
+    )
     next_backup_at = serializers.DateTimeField(allow_null=True)
     next_drill_at = serializers.DateTimeField(allow_null=True)
     last_backup_at = serializers.DateTimeField(
-        allow_null=True, help_text="Time of the newest completed backup in the store, without those of a point in time."
+        source="backed_up_at",
+        allow_null=True,
+        help_text="Time of the newest completed backup in the store, without those of a point in time.",
     )
-    last_verified_backup = ProofSchema(allow_null=True)
-    data_source = DataSourceSchema(allow_null=True, help_text="Null if the data did not come from a backup.")
+    last_verified_backup = ProofSchema(source="last_drill", allow_null=True)
+    data_source = DataSourceSchema(
+        source="row.data_source", allow_null=True, help_text="Null if the data did not come from a backup."
+    )
     drill_of = serializers.UUIDField(
-        allow_null=True, help_text="For a temporary copy, the backup being tested. Lists omit these copies."
+        source="row.drill_of_id",
+        allow_null=True,
+        help_text="For a temporary copy, the backup being tested. Lists omit these copies.",
     )
-    created_at = serializers.DateTimeField()
-    current_operation = serializers.UUIDField(allow_null=True)
+    created_at = serializers.DateTimeField(source="row.created_at")
+    current_operation = serializers.UUIDField(source="current_operation_id", allow_null=True)
+
+    @staticmethod
+    def read_delete_after(detail: ClusterDetail) -> datetime | None:
+        return None if detail.row.is_deletion_paused else detail.row.delete_after
+
+    @staticmethod
+    def read_endpoint(detail: ClusterDetail) -> dict[str, Any] | None:
+        row = detail.row
+        return {"grpc": row.endpoint_grpc, "rest": row.endpoint_rest or None} if row.endpoint_grpc else None
+
+    @staticmethod
+    def read_next_backup_at(detail: ClusterDetail) -> datetime | None:
+        return detail.row.backup_due_at if detail.is_managed else None
+
+    @staticmethod
+    def read_next_drill_at(detail: ClusterDetail) -> datetime | None:
+        return detail.row.drill_due_at if detail.is_managed else None
 
 
 class CreatedClusterSchema(serializers.Serializer[Any]):

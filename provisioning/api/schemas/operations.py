@@ -7,13 +7,17 @@ from typing import Any
 from rest_framework import serializers
 
 from billing.api.prices import PriceRuleSchema
+from provisioning.api.schemas.base import ResponseSchema, SecondsField
 from provisioning.domain.enums import (
+    STEP_TITLES,
     OperationKind,
     OperationState,
     StepKind,
     StepState,
 )
 from provisioning.domain.verdicts import Verdict
+from provisioning.selectors import OperationDetail
+from provisioning.services import Preview
 from tenants.actor import PrincipalKind
 
 
@@ -25,21 +29,21 @@ class ChangesField(serializers.DictField):
         super().__init__(child=pair, help_text="Field -> [before, after].")
 
 
-class OperationActorSchema(serializers.Serializer[Any]):
+class OperationActorSchema(ResponseSchema):
     """The actor that requested the operation."""
 
-    kind = serializers.ChoiceField(choices=[item.value for item in PrincipalKind])
-    label = serializers.CharField()  # type: ignore[assignment]  # a field of that name, not the field's label
+    kind = serializers.ChoiceField(source="actor_kind", choices=[item.value for item in PrincipalKind])
+    label = serializers.CharField(source="actor_label")  # type: ignore[assignment]  # a field of that name, not the field's label
 
 
-class OperationErrorSchema(serializers.Serializer[Any]):
+class OperationErrorSchema(ResponseSchema):
     """The error that failed the operation, or the last error of its current step."""
 
-    code = serializers.CharField()
-    message = serializers.CharField()
+    code = serializers.CharField(source="error_code")
+    message = serializers.CharField(source="error_message")
 
 
-class StepSchema(serializers.Serializer[Any]):
+class StepSchema(ResponseSchema):
     """One step of an operation."""
 
     kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
@@ -48,7 +52,7 @@ class StepSchema(serializers.Serializer[Any]):
     waits_for = serializers.CharField(allow_blank=True)
     started_at = serializers.DateTimeField(allow_null=True)
     finished_at = serializers.DateTimeField(allow_null=True)
-    seconds = serializers.FloatField(allow_null=True)
+    seconds = SecondsField(allow_null=True)
     attempts = serializers.IntegerField()
 
 
@@ -71,7 +75,7 @@ class ReceiptSchema(serializers.Serializer[Any]):
     store_error = serializers.CharField(allow_blank=True, help_text="Why the store refuses to delete. Usually empty.")
 
 
-class OperationSchema(serializers.Serializer[Any]):
+class OperationSchema(ResponseSchema):
     """An accepted change and its progress."""
 
     id = serializers.UUIDField()
@@ -88,7 +92,7 @@ class OperationSchema(serializers.Serializer[Any]):
     percent = serializers.IntegerField(min_value=0, max_value=100)
     waits_for = serializers.CharField(allow_blank=True)
     spec_generation = serializers.IntegerField()
-    actor = OperationActorSchema()
+    actor = OperationActorSchema(source="*")
     created_at = serializers.DateTimeField()
     started_at = serializers.DateTimeField(allow_null=True)
     finished_at = serializers.DateTimeField(allow_null=True)
@@ -99,6 +103,23 @@ class OperationSchema(serializers.Serializer[Any]):
     can_force = serializers.BooleanField(help_text="True for a stuck or failed deletion that can be forced.")
     attempts = serializers.IntegerField()
 
+    @staticmethod
+    def read_error(detail: OperationDetail) -> dict[str, Any] | None:
+        return OperationErrorSchema.build(detail) if detail.error_code else None
+
+    @staticmethod
+    def read_receipt(detail: OperationDetail) -> dict[str, Any] | None:
+        if not (report := detail.deletion_report):
+            return None
+        # The reports of earlier releases say nothing about the store.
+        return {
+            "removed": report["removed"],
+            "kept": report["kept"],
+            "archive_kept_until": report.get("archive_kept_until"),
+            "store_emptied_at": report.get("store_emptied_at"),
+            "store_error": report.get("store_error", ""),
+        }
+
 
 class ForeseenStepSchema(serializers.Serializer[Any]):
     """A step that the change is expected to take."""
@@ -107,23 +128,27 @@ class ForeseenStepSchema(serializers.Serializer[Any]):
     title = serializers.CharField()
 
 
-class CostSchema(serializers.Serializer[Any]):
+class CostSchema(ResponseSchema):
     """What a cluster adds to a month of 730 hours, in the currency's minor unit and without tax."""
 
-    currency = serializers.CharField()
-    monthly_before = serializers.IntegerField()
-    monthly_after = serializers.IntegerField()
+    currency = serializers.CharField(source="prices.currency")
+    monthly_before = serializers.IntegerField(source="before")
+    monthly_after = serializers.IntegerField(source="after")
     on_top = PriceRuleSchema(many=True, help_text="What is billed by use, in addition.")
 
 
-class PreviewSchema(serializers.Serializer[Any]):
+class PreviewSchema(ResponseSchema):
     """A preview of a change, returned for `?dry_run=true`."""
 
     steps = ForeseenStepSchema(many=True)
     changes = ChangesField()
-    reversible = serializers.BooleanField(help_text="Whether the change can be fully undone after it has completed.")
+    reversible = serializers.BooleanField(
+        source="is_reversible", help_text="Whether the change can be fully undone after it has completed."
+    )
     way_back = serializers.CharField(
-        allow_blank=True, help_text="How to undo the change, and until when. Empty if nothing would change."
+        source="how_to_undo",
+        allow_blank=True,
+        help_text="How to undo the change, and until when. Empty if nothing would change.",
     )
     expected_seconds = serializers.FloatField(help_text="How long the steps usually take, after any wait.")
     waits_for = serializers.CharField(
@@ -135,3 +160,11 @@ class PreviewSchema(serializers.Serializer[Any]):
     )
     backups_deleted = serializers.IntegerField(help_text="How many existing backups it deletes, at once or later.")
     cost = CostSchema(allow_null=True, help_text="Null without prices, or if nothing that is charged would change.")
+
+    @staticmethod
+    def read_steps(preview: Preview) -> list[dict[str, str]]:
+        return [{"kind": step, "title": STEP_TITLES[step]} for step in preview.steps]
+
+    @staticmethod
+    def read_expected_seconds(preview: Preview) -> float:
+        return round(preview.expected_seconds, 1)
