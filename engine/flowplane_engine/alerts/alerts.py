@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts.deliveries import Deliveries
 from flowplane_engine.alerts.evaluator import Evaluator
-from flowplane_engine.alerts.webhooks import Webhook
+from flowplane_engine.connectors.base.channel import Webhook
 from flowplane_engine.contract.protocol import WEBHOOKS_FILE
 from flowplane_engine.projection.database import transaction
-from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:

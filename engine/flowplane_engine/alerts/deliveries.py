@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.alerts.webhooks import MAX_WEBHOOKS
+from flowplane_engine.connectors.base.channel import MAX_WEBHOOKS
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.signatures import sign
 from flowplane_engine.support.clock import read_wall_ms
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from flowplane_engine.alerts.schemas import Alert
-    from flowplane_engine.alerts.webhooks import Webhook
-    from flowplane_engine.outbound.https import HttpsClient
+    from flowplane_engine.connectors.base.channel import Webhook
+    from flowplane_engine.outbound.sender import HttpsClient
 
 logger = logging.getLogger(__name__)
 
@@ -130,7 +130,7 @@ class Deliveries:
     async def _send(self, webhook: Webhook, delivery: int) -> tuple[int | None, str | None]:
         """Return the receiver's status, and what went wrong."""
         # Only views that send something pay for HTTP and the trusted certificates.
-        from flowplane_engine.outbound.https import HttpsClient, NoResponse, describe_refusal  # noqa: PLC0415
+        from flowplane_engine.outbound.sender import HttpsClient, NoResponse, describe_refusal  # noqa: PLC0415
 
         self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"

@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.alerts import schemas
 from flowplane_engine.alerts.deliveries import TEST
-from flowplane_engine.alerts.webhooks import LATER_REASONS, MAX_WEBHOOKS, Webhook
+from flowplane_engine.connectors.base.channel import LATER_REASONS, MAX_WEBHOOKS, Webhook
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page

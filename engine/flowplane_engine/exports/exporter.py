@@ -10,8 +10,8 @@ import time
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.exports import schemas
-from flowplane_engine.exports.destination import ExportFailed
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.redaction import describe_failure
@@ -20,9 +20,9 @@ from flowplane_engine.support.times import SECOND, describe_duration, to_datetim
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Dependencies, Export
-    from flowplane_engine.exports.journal import Feed, Journal
+    from flowplane_engine.connectors.base.destination import Destination
+    from flowplane_engine.connectors.base.export import Dependencies, Export
+    from flowplane_engine.feeds.journal import Feed, Journal
 
 logger = logging.getLogger(__name__)
 

@@ -6,17 +6,17 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.export import Dependencies
-from flowplane_engine.exports.kinds import KINDS, name_file
-from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.connectors.base.export import Dependencies
+from flowplane_engine.connectors.registry import KINDS, name_file
+from flowplane_engine.settings.entry_file import EntryFile
 
 if TYPE_CHECKING:
     import sqlite3
 
+    from flowplane_engine.connectors.base.export import Export
     from flowplane_engine.contract.protocol import ViewSettings
-    from flowplane_engine.exports.export import Export
     from flowplane_engine.exports.exporter import Exporter
-    from flowplane_engine.exports.journal import Journal
+    from flowplane_engine.feeds.journal import Journal
     from flowplane_engine.projection.follower import Follower
     from flowplane_engine.stalls.stall import Stall
 

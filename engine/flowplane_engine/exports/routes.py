@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import msgspec
 
+from flowplane_engine.connectors.registry import KINDS
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
 from flowplane_engine.exports import schemas
-from flowplane_engine.exports.kinds import KINDS
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.exports.export import Export
+    from flowplane_engine.connectors.base.export import Export
     from flowplane_engine.exports.exporter import Exporter
     from flowplane_engine.exports.exports import Exports
 

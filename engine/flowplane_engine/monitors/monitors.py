@@ -12,7 +12,7 @@ from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.origin import name_own_sources
 from flowplane_engine.monitors.definition import Monitor
 from flowplane_engine.monitors.dependencies import Dependencies
-from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.settings.entry_file import EntryFile
 
 if TYPE_CHECKING:
     import sqlite3

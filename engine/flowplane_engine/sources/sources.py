@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.protocol import SOURCES_FILE
 from flowplane_engine.events.file import LaterFormat
-from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.source import Source
 

@@ -9,9 +9,9 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.connectors.traces.export import find_tracing
 from flowplane_engine.contract import protocol
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
-from flowplane_engine.exports.traces.export import find_tracing
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 from flowplane_engine.alerts import deliveries
 from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
-from flowplane_engine.alerts.webhooks import Webhook
+from flowplane_engine.connectors.base.channel import Webhook
 from flowplane_engine.projection.database import open_database
 from tests.view.receiver import NETWORK, Receiver
 

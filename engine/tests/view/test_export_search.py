@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 
 import httpx
 import pytest
+from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.exports import exporter
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.rows import records
+from flowplane_engine.feeds.rows import records
 from flowplane_engine.projection import retention
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess

@@ -5,8 +5,8 @@ import subprocess
 import sys
 
 import pytest
+from flowplane_engine.connectors.search.server import SearchServer
 from flowplane_engine.exports import exporter
-from flowplane_engine.exports.search.server import SearchServer
 from flowplane_engine.projection import retention
 from tests.view.opensearch.exported import ExportScenario
 from tests.view.opensearch.proxy import Proxy

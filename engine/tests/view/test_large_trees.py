@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.exports.rows.journal import RowJournal
-from flowplane_engine.exports.transitions.journal import TransitionJournal
+from flowplane_engine.feeds.rows.journal import RowJournal
+from flowplane_engine.feeds.transitions.journal import TransitionJournal
 from flowplane_engine.projection.database import measure_bytes
 from flowplane_engine.view.disk_use import keep_within_disk
 from tests.bpmn import build as b

@@ -5,11 +5,11 @@ import time
 from email.utils import formatdate
 
 import pytest
+from flowplane_engine.connectors.base.destination import ExportFailed
+from flowplane_engine.connectors.traces import collector
+from flowplane_engine.connectors.traces.feed import PAGE_SPANS, SpanFeed
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.exports import exporter
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.traces import collector
-from flowplane_engine.exports.traces.feed import PAGE_SPANS, SpanFeed
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.database import TRACE_TABLES
 from flowplane_engine.projection.traces import MAX_NOTED_ATTEMPTS

@@ -16,7 +16,7 @@ import msgspec
 
 from flowplane_engine.contract.protocol import MODELS_FOLDER
 from flowplane_engine.monitors.comparison.job import Job, Outcome
-from flowplane_engine.settings.store import EntryFile
+from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.support.children import exit_with_parent, python_command
 
 if TYPE_CHECKING:

@@ -4,10 +4,10 @@ import json
 from random import Random
 
 import pytest
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.events.export import EventsExport
-from flowplane_engine.exports.events.sender import Sender
-from flowplane_engine.exports.transitions import feed
+from flowplane_engine.connectors.base.destination import ExportFailed
+from flowplane_engine.connectors.base.event_batches import Sender
+from flowplane_engine.connectors.events.export import EventsExport
+from flowplane_engine.feeds.transitions import feed
 from flowplane_engine.projection.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel

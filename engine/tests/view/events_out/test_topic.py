@@ -5,9 +5,9 @@ import json
 import pytest
 from cloudevents.core.bindings.kafka import KafkaMessage, from_kafka
 from cloudevents.core.formats.json import JSONFormat
+from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.connectors.kafka.errors import KafkaFailed
 from flowplane_engine.connectors.kafka.producer import Producer
-from flowplane_engine.exports.destination import ExportFailed
 from tests.view.events_out.scenario import group_ids
 
 

@@ -4,9 +4,9 @@ import json
 import socket
 
 import pytest
+from flowplane_engine.connectors.base import event_batches as sender
+from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.exports import exporter
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.events import sender
 from flowplane_engine.projection import retention
 from tests.view.events_out.scenario import drop_repeats, group_ids, parse
 from tests.view.receiver import Receiver

@@ -9,16 +9,16 @@ from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.destination import Destination, ExportFailed
-from flowplane_engine.exports.traces import otlp, zipkin
-from flowplane_engine.exports.traces.spans import Span
+from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.connectors.traces import otlp, zipkin
+from flowplane_engine.connectors.traces.spans import Span
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.https import HttpsClient, NoResponse
+from flowplane_engine.outbound.sender import HttpsClient, NoResponse
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.traces.settings import TracesDestination
+    from flowplane_engine.connectors.traces.settings import TracesDestination
 
 _FORMATS: Final = {"otlp": otlp, "zipkin": zipkin}
 _TIMEOUT_SECONDS: Final = 30.0

@@ -7,19 +7,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.exports.destination import Destination, ExportFailed
-from flowplane_engine.exports.rows.records import Record
-from flowplane_engine.exports.search.client import NOT_UNDERSTOOD, SearchClient, refuse
-from flowplane_engine.exports.search.documents import encode_document, make_template, name_document, name_instance
-from flowplane_engine.exports.search.retention import SearchRetention
+from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.connectors.search.client import NOT_UNDERSTOOD, SearchClient, refuse
+from flowplane_engine.connectors.search.documents import encode_document, make_template, name_document, name_instance
+from flowplane_engine.connectors.search.retention import SearchRetention
+from flowplane_engine.feeds.rows.records import Record
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import AsyncIterator, Sequence
 
+    from flowplane_engine.connectors.search.client import Hit
+    from flowplane_engine.connectors.search.settings import SearchDestination
     from flowplane_engine.contract.protocol import ViewSettings
-    from flowplane_engine.exports.search.client import Hit
-    from flowplane_engine.exports.search.settings import SearchDestination
     from flowplane_engine.projection.follower import Follower
 
 _BULK: Final = "POST _bulk?filter_path=items.index.status,items.index.error.type"

@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from flowplane_engine.exports.journal import Feed, Page
-from flowplane_engine.exports.rows.journal import SOURCES, RowJournal
+from flowplane_engine.feeds.journal import Feed, Page
+from flowplane_engine.feeds.rows.journal import SOURCES, RowJournal
 from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, read_rows
 
 if TYPE_CHECKING:
     import sqlite3
     from datetime import datetime
 
-    from flowplane_engine.exports.journal import Position
+    from flowplane_engine.feeds.journal import Position
 
 PAGE_ROWS: Final = 2000
 # A page is held in memory several times while it is sent.

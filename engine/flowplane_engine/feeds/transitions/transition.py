@@ -12,7 +12,7 @@ from flowplane_engine.support.times import to_datetime
 if TYPE_CHECKING:
     import sqlite3
 
-    from flowplane_engine.exports.transitions.journal import Note
+    from flowplane_engine.feeds.transitions.journal import Note
 
 _OF_INSTANCE: Final = {
     "started": "instance.started",

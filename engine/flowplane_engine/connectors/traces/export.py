@@ -6,21 +6,21 @@ from typing import TYPE_CHECKING, Annotated, ClassVar
 
 from msgspec.structs import replace
 
+from flowplane_engine.connectors.base.export import Export
+from flowplane_engine.connectors.traces.settings import TracesDestination
 from flowplane_engine.contract.protocol import Tracing
 from flowplane_engine.contract.types import about
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.exports import schemas
-from flowplane_engine.exports.export import Export
-from flowplane_engine.exports.traces.settings import TracesDestination
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Dependencies
-    from flowplane_engine.exports.journal import Feed
-    from flowplane_engine.exports.traces.spans import Span
+    from flowplane_engine.connectors.base.destination import Destination
+    from flowplane_engine.connectors.base.export import Dependencies
+    from flowplane_engine.connectors.traces.spans import Span
+    from flowplane_engine.feeds.journal import Feed
 
 
 class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
@@ -51,8 +51,8 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
 
     def connect(self, view: Dependencies) -> tuple[Feed[Span], Destination[Span]]:
         """Send spans to the collector."""
-        from flowplane_engine.exports.traces.collector import Collector  # noqa: PLC0415
-        from flowplane_engine.exports.traces.feed import SpanFeed  # noqa: PLC0415
+        from flowplane_engine.connectors.traces.collector import Collector  # noqa: PLC0415
+        from flowplane_engine.connectors.traces.feed import SpanFeed  # noqa: PLC0415
 
         tracer = Tracer(view.settings.cluster, view.settings.timeline, self.sampling)
         return SpanFeed(view.database, tracer, self.created_at), Collector(self.destination, view.settings.networks)

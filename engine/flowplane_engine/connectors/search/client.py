@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from flowplane_engine.exports.destination import ExportFailed
+from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.https import HttpsClient, NoResponse
+from flowplane_engine.outbound.sender import HttpsClient, NoResponse
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.search.settings import SearchDestination
+    from flowplane_engine.connectors.search.settings import SearchDestination
 
 _Answer = TypeVar("_Answer")
 _TIMEOUT_SECONDS: Final = 60.0

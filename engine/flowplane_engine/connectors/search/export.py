@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
+from flowplane_engine.connectors.base.export import Export
+from flowplane_engine.connectors.search.settings import SearchDestination
 from flowplane_engine.exports import schemas
-from flowplane_engine.exports.export import Export
-from flowplane_engine.exports.search.settings import SearchDestination
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Dependencies
-    from flowplane_engine.exports.journal import Feed
-    from flowplane_engine.exports.rows.records import Record
+    from flowplane_engine.connectors.base.destination import Destination
+    from flowplane_engine.connectors.base.export import Dependencies
+    from flowplane_engine.feeds.journal import Feed
+    from flowplane_engine.feeds.rows.records import Record
 
 
 class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
@@ -39,8 +39,8 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
 
     def connect(self, view: Dependencies) -> tuple[Feed[Record], Destination[Record]]:
         """Send rows to the server."""
-        from flowplane_engine.exports.rows.records import RowFeed  # noqa: PLC0415
-        from flowplane_engine.exports.search.server import SearchServer  # noqa: PLC0415
+        from flowplane_engine.connectors.search.server import SearchServer  # noqa: PLC0415
+        from flowplane_engine.feeds.rows.records import RowFeed  # noqa: PLC0415
 
         server = SearchServer(self.destination, view.settings, view.database, view.follower)
         return RowFeed(view.database, includes_variables=self.includes_variables), server

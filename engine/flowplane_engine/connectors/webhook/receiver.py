@@ -6,10 +6,10 @@ import hashlib
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.events.sender import Sender, TooLarge
+from flowplane_engine.connectors.base.destination import ExportFailed
+from flowplane_engine.connectors.base.event_batches import Sender, TooLarge
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.https import HttpsClient, NoResponse, describe_refusal
+from flowplane_engine.outbound.sender import HttpsClient, NoResponse, describe_refusal
 from flowplane_engine.outbound.signatures import sign
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import SECOND
@@ -17,8 +17,8 @@ from flowplane_engine.support.times import SECOND
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.events.encoding import Encoded
-    from flowplane_engine.exports.events.settings import EventsDestination
+    from flowplane_engine.connectors.base.cloud_events import Encoded
+    from flowplane_engine.connectors.events.settings import EventsDestination
 
 _TIMEOUT_SECONDS: Final = 30.0
 _CONTENT_TYPE: Final = {"content-type": "application/cloudevents-batch+json; charset=utf-8"}

@@ -6,16 +6,16 @@ from collections import defaultdict
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.connectors.base.destination import ExportFailed
+from flowplane_engine.connectors.base.event_batches import Sender, TooLarge
 from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
-from flowplane_engine.exports.destination import ExportFailed
-from flowplane_engine.exports.events.sender import Sender, TooLarge
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
+    from flowplane_engine.connectors.base.cloud_events import Encoded
     from flowplane_engine.connectors.kafka.settings import KafkaConnection
-    from flowplane_engine.exports.events.encoding import Encoded
 
 _HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-8"),)
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.journal import COPIED, Feed, Journal, Page
-from flowplane_engine.exports.traces.spans import Span, read_spans
+from flowplane_engine.connectors.traces.spans import Span, read_spans
+from flowplane_engine.feeds.journal import COPIED, Feed, Journal, Page
 from flowplane_engine.projection.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.core.tracing import Tracer
-    from flowplane_engine.exports.journal import Position, Subscriber
+    from flowplane_engine.feeds.journal import Position, Subscriber
 
 # The batch size of OpenTelemetry's SDKs, which collectors therefore accept.
 PAGE_SPANS: Final = 512

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.exports.journal import COPIED, Journal
+from flowplane_engine.feeds.journal import COPIED, Journal
 from flowplane_engine.projection.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.journal import Subscriber
+    from flowplane_engine.feeds.journal import Subscriber
 
 
 class Note(NamedTuple):

@@ -9,7 +9,7 @@ import msgspec
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.traces.spans import Span, SpanEvent
+    from flowplane_engine.connectors.traces.spans import Span, SpanEvent
 
 CONTENT_TYPE: Final = "application/json"
 _MICROSECONDS: Final = 1000

@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import AsyncIterator, Sequence
 
+    from flowplane_engine.connectors.search.client import SearchClient
     from flowplane_engine.contract.protocol import ViewSettings
-    from flowplane_engine.exports.search.client import SearchClient
     from flowplane_engine.projection.follower import Follower
 
 _COMPLETED_MS: Final = 30 * DAY

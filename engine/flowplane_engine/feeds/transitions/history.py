@@ -9,7 +9,7 @@ from bisect import bisect_left, bisect_right
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.exports.transitions.journal import Note
+from flowplane_engine.feeds.transitions.journal import Note
 
 if TYPE_CHECKING:
     import sqlite3

@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
 
+    from flowplane_engine.connectors.base.destination import Destination
     from flowplane_engine.contract.protocol import ViewSettings
-    from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.journal import Feed
+    from flowplane_engine.feeds.journal import Feed
     from flowplane_engine.projection.follower import Follower
 
 

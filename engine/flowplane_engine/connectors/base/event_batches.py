@@ -6,14 +6,14 @@ from abc import abstractmethod
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.destination import Destination, ExportFailed
-from flowplane_engine.exports.events.encoding import encode, shorten
-from flowplane_engine.exports.transitions.transition import Transition
+from flowplane_engine.connectors.base.cloud_events import encode, shorten
+from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.feeds.transitions.transition import Transition
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from flowplane_engine.exports.events.encoding import Encoded
+    from flowplane_engine.connectors.base.cloud_events import Encoded
 
 # Below what common web servers accept by default.
 BATCH_BYTES: Final = 96 * 1024

@@ -15,7 +15,7 @@ from flowplane_engine import __version__
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.traces.spans import Attributes, Span
+    from flowplane_engine.connectors.traces.spans import Attributes, Span
 
 CONTENT_TYPE: Final = "application/x-protobuf"
 _NANOSECONDS: Final = 1_000_000

@@ -9,16 +9,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.journal import COPIED, Feed, Page
-from flowplane_engine.exports.transitions.history import list_history
-from flowplane_engine.exports.transitions.journal import NOTE_COLUMNS, Note, TransitionJournal
-from flowplane_engine.exports.transitions.transition import Transition, read_transition
+from flowplane_engine.feeds.journal import COPIED, Feed, Page
+from flowplane_engine.feeds.transitions.history import list_history
+from flowplane_engine.feeds.transitions.journal import NOTE_COLUMNS, Note, TransitionJournal
+from flowplane_engine.feeds.transitions.transition import Transition, read_transition
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Iterator
 
-    from flowplane_engine.exports.journal import Position
+    from flowplane_engine.feeds.journal import Position
 
 PAGE_NOTES: Final = 1000
 # A page is held in memory several times while it is sent.

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.events.export import EventsExport
-from flowplane_engine.exports.search.export import SearchExport
-from flowplane_engine.exports.traces.export import TracesExport
+from flowplane_engine.connectors.events.export import EventsExport
+from flowplane_engine.connectors.search.export import SearchExport
+from flowplane_engine.connectors.traces.export import TracesExport
 
 if TYPE_CHECKING:
-    from flowplane_engine.exports.export import Export
+    from flowplane_engine.connectors.base.export import Export
 
 KINDS: Final[dict[str, type[Export]]] = {
     "search": SearchExport,

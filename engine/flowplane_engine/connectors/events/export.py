@@ -7,21 +7,21 @@ from typing import TYPE_CHECKING, Annotated, ClassVar
 import msgspec
 from msgspec.structs import replace
 
+from flowplane_engine.connectors.base.event_types import PREFIX, choose_types
+from flowplane_engine.connectors.base.export import Export
+from flowplane_engine.connectors.events.settings import EventsDestination
 from flowplane_engine.contract.types import about
 from flowplane_engine.events.origin import name_source
 from flowplane_engine.exports import schemas
-from flowplane_engine.exports.events.event_types import PREFIX, choose_types
-from flowplane_engine.exports.events.settings import EventsDestination
-from flowplane_engine.exports.export import Export
 from flowplane_engine.outbound.signatures import make_secret
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.destination import Destination
-    from flowplane_engine.exports.export import Dependencies
-    from flowplane_engine.exports.journal import Feed
-    from flowplane_engine.exports.transitions.transition import Transition
+    from flowplane_engine.connectors.base.destination import Destination
+    from flowplane_engine.connectors.base.export import Dependencies
+    from flowplane_engine.feeds.journal import Feed
+    from flowplane_engine.feeds.transitions.transition import Transition
 
 _Names = Annotated[tuple[Annotated[str, msgspec.Meta(max_length=1000)], ...], msgspec.Meta(max_length=100)]
 
@@ -70,17 +70,17 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
 
     def connect(self, view: Dependencies) -> tuple[Feed[Transition], Destination[Transition]]:
         """Send transitions to the topic or the webhook."""
-        from flowplane_engine.exports.transitions.feed import TransitionFeed  # noqa: PLC0415
+        from flowplane_engine.feeds.transitions.feed import TransitionFeed  # noqa: PLC0415
 
         feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=self.since)
         return feed, self._make_sender(name_source(view.settings, self.id), view.settings.networks)
 
     def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
         if self.destination.kafka:
-            from flowplane_engine.exports.events.topic import TopicSender  # noqa: PLC0415
+            from flowplane_engine.connectors.kafka.topic import TopicSender  # noqa: PLC0415
 
             return TopicSender(source, self.destination.kafka, self.destination.topic, networks)
-        from flowplane_engine.exports.events.webhook import WebhookSender  # noqa: PLC0415
+        from flowplane_engine.connectors.webhook.receiver import WebhookSender  # noqa: PLC0415
 
         return WebhookSender(source, self.destination, self.secret, networks)
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.exports.journal import Journal
+from flowplane_engine.feeds.journal import Journal
 from flowplane_engine.projection.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.exports.journal import Subscriber
+    from flowplane_engine.feeds.journal import Subscriber
 
 # In the order in which they are copied. An entry's `source` is an index of these.
 SOURCES: Final = ("instances", "elements", "incidents", "variables")

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.exports.events.event_types import PREFIX
+from flowplane_engine.connectors.base.event_types import PREFIX
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from flowplane_engine.exports.transitions.transition import Transition
+    from flowplane_engine.feeds.transitions.transition import Transition
 
 _SHORT_LENGTH: Final = 100
 

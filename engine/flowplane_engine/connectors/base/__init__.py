@@ -1,0 +1,1 @@
+"""What a connector implements, and what several of them share."""
