@@ -1,11 +1,13 @@
-"""A form for each destination of an export."""
+"""A form for each destination of an export, with all that the pages say about it."""
 
 from __future__ import annotations
 
 import re
-from typing import Any, ClassVar
+from collections.abc import Iterator
+from typing import Any, ClassVar, NamedTuple
 
 from django import forms
+from django.utils.html import format_html
 
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
@@ -53,13 +55,53 @@ class _SecretLines(forms.Textarea):
         return None
 
 
+class Setting(NamedTuple):
+    """A property in the list of exports."""
+
+    label: str
+    value: str
+    is_code: bool = False
+    is_wide: bool = False
+
+
+FORMS: dict[str, type[ExportForm]] = {}
+
+
 class ExportForm(forms.Form):
-    """A new export. All fields but its `options` describe the destination."""
+    """A new export. All fields but its `options` describe the destination. A subclass with a `name` is offered.
+
+    Attributes:
+        unit: what the export counts.
+        is_single: a cluster can have only one of this kind.
+        address_member: the member of a response's `destination` that tells this form from others of its kind.
+        note: stands below the export's settings.
+    """
 
     kind: ClassVar[str]
     title: ClassVar[str]
     purpose: ClassVar[str]
-    options: ClassVar[tuple[str, ...]]
+    options: ClassVar[tuple[str, ...]] = ()
+    unit = "record"
+    is_single = True
+    address_member = "origin"
+    rejected_label = "Rejected"
+    note = ""
+    secrets_note = "The credentials are stored in the cluster’s own data, and are never shown again."
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        if name := vars(cls).get("name"):
+            FORMS[name] = cls
+
+    @classmethod
+    def read_address(cls, export: Json) -> str:
+        """Return where an export goes."""
+        return str(export["destination"][cls.address_member])
+
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        """Yield what the list shows of an export besides its address and progress."""
+        yield Setting("Variables", "Included" if export["includes_variables"] else "Left out")
 
     def as_request(self) -> Json:
         """Return the body for the view."""
@@ -71,8 +113,12 @@ class ExportForm(forms.Form):
 class SearchForm(ExportForm):
     """Documents in a search server."""
 
-    kind, title, options = "search", "Search server", ("includes_variables",)
+    name, kind, title, options = "search", "search", "Search server", ("includes_variables",)
     purpose = "Instances, steps and incidents in your OpenSearch or Elasticsearch, for full-text search and dashboards."
+    note = (
+        "The export deletes completed instances from these indices after 30 days, and those that were cancelled or had "
+        "an incident after 90. It deletes them sooner beyond four times the cluster’s disk size."
+    )
 
     url = _url("Of OpenSearch or Elasticsearch: HTTPS, with a public address.")
     username = forms.CharField(
@@ -104,9 +150,17 @@ class SearchForm(ExportForm):
         label="Include variables", required=False, help_text="Everyone who can read these indices then sees them."
     )
 
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        destination = export["destination"]
+        yield Setting("Indices", f"{destination['index_prefix']}.*", is_code=True)
+        yield Setting("Signs in with", "An API key" if destination["authentication"] == "api_key" else "A password")
+        yield from super().list_settings(export)
+
 
 class _EventsForm(ExportForm):
     kind, options = "events", ("types", "processes", "includes_history", "includes_variables")
+    unit, is_single, rejected_label = "event", False, "Shortened"
 
     types = forms.MultipleChoiceField(
         label="Only these events",
@@ -130,11 +184,20 @@ class _EventsForm(ExportForm):
     def clean_processes(self) -> list[str]:
         return str(self.cleaned_data["processes"]).replace(",", " ").split()
 
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        events = ", ".join(EVENT_TYPES.get(it, "Variable set") for it in export["types"]) or "All"
+        if export["processes"]:
+            events = format_html('{} in <span class="mono">{}</span>', events, ", ".join(export["processes"]))
+        yield Setting("Events", events, is_wide=bool(export["types"] or export["processes"]))
+        yield Setting("History", "Included" if export["includes_history"] else "Left out")
+        yield from super().list_settings(export)
+
 
 class TopicForm(_EventsForm, KafkaForm):
     """Events in a Kafka topic."""
 
-    title = "Events to Kafka"
+    name, title, address_member = "kafka", "Events to Kafka", "kafka"
     purpose = "What happens to each instance, as CloudEvents in a topic of yours, in order and at least once."
 
     topic = forms.CharField(max_length=249, error_messages={"required": "Enter a topic."})
@@ -146,11 +209,21 @@ class TopicForm(_EventsForm, KafkaForm):
             "destination": {"topic": request["destination"].pop("topic"), "kafka": request["destination"]}
         }
 
+    @classmethod
+    def read_address(cls, export: Json) -> str:
+        return str(export["destination"]["kafka"]["bootstrap_servers"])
+
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        yield Setting("Topic", export["destination"]["topic"], is_code=True)
+        yield from super().list_settings(export)
+
 
 class ReceiverForm(_EventsForm):
     """Events for a webhook."""
 
-    title = "Events to a webhook"
+    name, title = "webhook", "Events to a webhook"
+    secrets_note = "The secret that signs the requests is shown once, on the next page."
     purpose = "What happens to each instance, as CloudEvents in signed requests, in order and at least once."
 
     url = _url("HTTPS, with a public address. Afterwards only its host is shown.")
@@ -160,7 +233,7 @@ class ReceiverForm(_EventsForm):
 class TracesForm(ExportForm):
     """Spans for a collector."""
 
-    kind, title, options = "traces", "Traces", ("sampling",)
+    name, kind, title, options, unit = "traces", "traces", "Traces", ("sampling",), "span"
     purpose = "Each instance as a trace in your OpenTelemetry collector or Zipkin, joined with its caller and workers."
 
     url = _url("HTTPS, with a public address. Without a path, the format’s usual one is used.")
@@ -201,10 +274,8 @@ class TracesForm(ExportForm):
             raise forms.ValidationError("Enter a percentage from 0 to 100.")
         return round(share, 12)
 
-
-FORMS: dict[str, type[ExportForm]] = {
-    "search": SearchForm,
-    "kafka": TopicForm,
-    "webhook": ReceiverForm,
-    "traces": TracesForm,
-}
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        yield Setting("Format", "Zipkin" if export["destination"]["format"] == "zipkin" else "OTLP")
+        yield Setting("Service name", export["destination"]["service_name"], is_code=True)
+        yield Setting("Sampling", f"{export['sampling'] * 100:g} %")

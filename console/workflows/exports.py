@@ -9,14 +9,12 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
-from console.workflows.export_forms import EVENT_TYPES, FORMS
+from console.workflows.export_forms import FORMS
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import policy
 from provisioning.errors import NoView
 from provisioning.workflows.changes import kind_refusal
 from tenants.roles import Permission
-
-_UNITS = {"search": "record", "events": "event", "traces": "span"}
 
 
 @require_GET
@@ -46,7 +44,7 @@ def export_new(page: ViewPage) -> HttpResponse:
             form.add_error(None, error.message)
         else:
             return (
-                page.render("export_secret", {"export": export})
+                page.render("export_secret", {"export": export, "form": form})
                 if "secret" in export
                 else redirect(page.url("exports"))
             )
@@ -68,18 +66,16 @@ def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
 def _ask_exports(page: ViewPage) -> list[Json]:
     exports: list[Json] = page.query("exports")["items"]
     for export in exports:
-        kind, kafka = export["kind"], export["destination"].get("kafka")
-        export["title"] = FORMS[kind if kind != "events" else "kafka" if kafka else "webhook"].title
-        export["unit"] = _UNITS[kind]
-        export["address"] = kafka["bootstrap_servers"] if kafka else export["destination"]["origin"]
-        export["types"] = [EVENT_TYPES.get(it, "Variable set") for it in export.get("types", ())]
-        export["percentage"] = f"{export.get('sampling', 0) * 100:g}"
+        form = next(
+            it for it in FORMS.values() if it.kind == export["kind"] and it.address_member in export["destination"]
+        )
+        export.update(title=form.title, unit=form.unit, rejected_label=form.rejected_label, note=form.note)
+        export.update(address=form.read_address(export), settings=list(form.list_settings(export)))
     return exports
 
 
 def _list_offers(page: ViewPage, exports: list[Json]) -> list[Json]:
-    """A cluster has only one search server and one collector."""
-    taken = {export["kind"] for export in exports} - {"events"}
+    taken = {export["kind"] for export in exports}
     return [
         {
             "name": name,
@@ -88,5 +84,5 @@ def _list_offers(page: ViewPage, exports: list[Json]) -> list[Json]:
             "refusal": kind_refusal(page.cluster, "create_export", form.kind),
         }
         for name, form in FORMS.items()
-        if form.kind not in taken
+        if not (form.is_single and form.kind in taken)
     ]
