@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import time
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts.deliveries import Deliveries
 from flowplane_engine.alerts.evaluator import Evaluator
-from flowplane_engine.connectors.base.channel import Webhook
-from flowplane_engine.contract.protocol import WEBHOOKS_FILE
+from flowplane_engine.connectors.base.channel import Channel
+from flowplane_engine.connectors.registry import CHANNELS
+from flowplane_engine.contract.protocol import Section
 from flowplane_engine.projection.database import transaction
-from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:
@@ -21,6 +20,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.stalls.stall import Stall
 
 # This is the view's only regular search. Lists mark their stuck tokens by its result.
@@ -37,30 +37,31 @@ class Alerts:
         database: sqlite3.Connection,
         follower: Follower,
         settings: ViewSettings,
+        store: SettingsStore,
         find_stalls: Callable[[int | None], list[Stall]],
         list_unevaluated: Callable[[], list[str]],
     ) -> None:
         """`list_unevaluated` returns the monitors that cannot tell now which cases are stuck."""
-        self.file = EntryFile(Path(settings.data) / WEBHOOKS_FILE, Webhook)
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
         self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
         self.deliveries = Deliveries(database, settings.networks)
-        self.webhooks = {webhook.id: webhook for webhook in self.file.entries}
+        self.webhooks = store.open(Section.WEBHOOKS, CHANNELS)
         self._database = database
         self._follower = follower
         self._find_stalls = find_stalls
         self._senders: dict[str, asyncio.Task[None]] = {}
         self._have_changed = asyncio.Event()
 
-    def add_webhook(self, webhook: Webhook) -> None:
+    def add_webhook(self, webhook: Channel) -> None:
         """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
-        self._store({**self.webhooks, webhook.id: webhook})
+        self.webhooks.put(webhook)
+        self._have_changed.set()
         with transaction(self._database):
             self._announce(self.evaluator.list_open().values(), [webhook])
 
     def delete_webhook(self, webhook_id: str) -> None:
         """Delete a webhook with its queue and log. Raises `OSError`."""
-        self._store({key: webhook for key, webhook in self.webhooks.items() if key != webhook_id})
+        self.webhooks.delete(webhook_id)
         if sender := self._senders.pop(webhook_id, None):
             sender.cancel()
         self.deliveries.delete_old(self._list_owners() - {webhook_id})
@@ -71,12 +72,7 @@ class Alerts:
 
     def _list_owners(self) -> set[str]:
         """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""
-        return {*self.webhooks, *(() if self.file.is_complete else self.deliveries.list_webhooks())}
-
-    def _store(self, webhooks: dict[str, Webhook]) -> None:
-        self.file.write(list(webhooks.values()))
-        self.webhooks = webhooks
-        self._have_changed.set()
+        return {*self.webhooks, *(() if self.webhooks.is_complete() else self.deliveries.list_webhooks())}
 
     async def _watch(self) -> None:
         follower = self._follower
@@ -91,7 +87,7 @@ class Alerts:
                 )
                 self._announce(changed, list(self.webhooks.values()))
 
-    def _announce(self, alerts: Iterable[int], webhooks: list[Webhook]) -> None:
+    def _announce(self, alerts: Iterable[int], webhooks: list[Channel]) -> None:
         for alert in map(self.evaluator.describe, alerts):
             kind = "alert.closed" if alert["closed_at"] else "alert.opened"
             for webhook in webhooks:

@@ -6,39 +6,33 @@ import asyncio
 import logging
 import secrets
 from contextlib import suppress
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-import msgspec
-
-from flowplane_engine.connectors.base.channel import MAX_WEBHOOKS
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.signatures import sign
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.rules import ALERT_BACKOFF, Outcome
 from flowplane_engine.support.clock import read_wall_ms
-from flowplane_engine.support.times import DAY, MINUTE, SECOND, to_datetime
+from flowplane_engine.support.times import DAY, SECOND
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Collection, Sequence
 
-    from flowplane_engine.alerts.schemas import Alert
-    from flowplane_engine.connectors.base.channel import Webhook
-    from flowplane_engine.outbound.sender import HttpsClient
+    from flowplane_engine.connectors.base.channel import Channel
+    from flowplane_engine.outbound.sender import Sender
+    from flowplane_engine.stalls.schemas import Alert
 
 logger = logging.getLogger(__name__)
 
 TEST: Final = "webhook.test"
+MAX_WEBHOOKS: Final = 10
 MAX_PENDING: Final = 500
 MAX_LOGGED: Final = 500
-FIRST_RETRY_MS: Final = 5 * SECOND
-_MAX_RETRY_MS: Final = 15 * MINUTE
 _PATIENCE_MS: Final = DAY
 # A receiver that rejects one message may take the next, which waits behind it.
 _MAX_REJECTIONS: Final = 5
-_TEMPORARY: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
 _KEPT_MS: Final = 30 * DAY
 _PAUSE_SECONDS: Final = 0.1
-_TIMEOUT_SECONDS: Final = 15.0
 
 # The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
 # machine's, by which a receiver checks the signature.
@@ -69,13 +63,12 @@ class Deliveries:
         database.executescript(_TABLES)
         self._database = database
         self._networks = networks
-        self._client: HttpsClient | None = None
+        self._senders: dict[str, Sender] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
-    def add(self, webhook: Webhook, kind: str, time: int, alert: Alert | None = None) -> int:
+    def add(self, webhook: Channel, kind: str, time: int, alert: Alert | None = None) -> int:
         """Queue a message about something that happened at this time, and return the delivery's id."""
-        data = {"webhook": {"id": webhook.id, "name": webhook.name}, "alert": alert}
-        body = msgspec.json.encode({"type": kind, "timestamp": to_datetime(time), "data": data})
+        body = webhook.encode(kind, time, alert)
         return self._queue(webhook.id, f"msg_{secrets.token_hex(16)}", kind, alert["id"] if alert else None, body)
 
     def replay(self, delivery: int) -> int:
@@ -98,7 +91,7 @@ class Deliveries:
         values = *webhook_ids, read_wall_ms() - _KEPT_MS
         self._database.execute(f"DELETE FROM deliveries WHERE {others} OR created_at < ?", values)
 
-    async def run(self, webhook: Webhook) -> None:
+    async def run(self, webhook: Channel) -> None:
         """Work through a webhook's queue until this is cancelled."""
         has_work = self._has_work[webhook.id] = asyncio.Event()
         while True:
@@ -106,7 +99,7 @@ class Deliveries:
             if (found := self._database.execute(_NEXT, (webhook.id,)).fetchone()) is None:
                 await has_work.wait()
             # A longer wait means that the clock has jumped backwards.
-            elif 0 < (wait_ms := found[1] - read_wall_ms()) <= _MAX_RETRY_MS:
+            elif 0 < (wait_ms := found[1] - read_wall_ms()) <= ALERT_BACKOFF.max_seconds * SECOND:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(wait_ms / SECOND):
                         await has_work.wait()
@@ -127,36 +120,37 @@ class Deliveries:
         if webhook_id in self._has_work:
             self._has_work[webhook_id].set()
 
-    async def _send(self, webhook: Webhook, delivery: int) -> tuple[int | None, str | None]:
+    async def _send(self, webhook: Channel, delivery: int) -> tuple[int | None, str | None]:
         """Return the receiver's status, and what went wrong."""
         # Only views that send something pay for HTTP and the trusted certificates.
-        from flowplane_engine.outbound.sender import HttpsClient, NoResponse, describe_refusal  # noqa: PLC0415
+        from flowplane_engine.outbound.sender import Sender  # noqa: PLC0415
 
-        self._client = self._client or HttpsClient(self._networks, "receiver", _TIMEOUT_SECONDS, lookups=MAX_WEBHOOKS)
+        if webhook.kind not in self._senders:
+            self._senders[webhook.kind] = Sender(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"
         message_id, body = self._database.execute(query, (delivery,)).fetchone()
-        headers = {"content-type": "application/json"} | sign(
-            webhook.secret, message_id, read_wall_ms() // SECOND, body
+        headers = {"content-type": "application/json"} | webhook.make_headers(
+            message_id, read_wall_ms() // SECOND, body
         )
         try:
-            status, _ = await self._client.request("POST", parse_url(webhook.url), headers, body)
-        except NoResponse as error:
+            response = await self._senders[webhook.kind].send(parse_url(webhook.url), headers, body)
+        except RemoteFailed as error:
             return None, str(error)
-        return status, describe_refusal(status)
+        return response.status, webhook.rules.describe_refusal(response.status)
 
-    def _record(self, webhook: Webhook, delivery: int, status: int | None, error: str | None) -> None:
+    def _record(self, webhook: Channel, delivery: int, status: int | None, error: str | None) -> None:
         query = "SELECT type, created_at, attempts + 1, rejections, state FROM deliveries WHERE id = ?"
         # It may have been dropped from a full queue meanwhile.
         if (found := self._database.execute(query, (delivery,)).fetchone()) is None:
             return
         (kind, created_at, attempts, rejections, state), now = found, read_wall_ms()
-        rejections += bool(error and status and status < HTTPStatus.INTERNAL_SERVER_ERROR and status not in _TEMPORARY)
+        rejections += status is not None and webhook.rules.classify(status) in (Outcome.REDIRECTED, Outcome.REJECTED)
         if error is None:
             state = "succeeded"
         elif kind == TEST or rejections >= _MAX_REJECTIONS or now - created_at >= _PATIENCE_MS:
             state = "failed"
             logger.warning("delivery_failed webhook=%s status=%s attempts=%d", webhook.id, status, attempts)
-        due_at = now + min(FIRST_RETRY_MS * 2 ** (attempts - 1), _MAX_RETRY_MS) if state == "pending" else None
+        due_at = now + round(ALERT_BACKOFF.after(attempts) * SECOND) if state == "pending" else None
         self._database.execute(
             "UPDATE deliveries SET (state, due_at, attempts, rejections, attempted_at, status, error) "
             "= (?, ?, ?, ?, ?, ?, ?) WHERE id = ?",

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Sequence
 
-    from flowplane_engine.alerts.schemas import Alert
+    from flowplane_engine.stalls.schemas import Alert
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
 # These are known even if the view has no instances, such as on a full disk.

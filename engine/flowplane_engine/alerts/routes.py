@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.alerts import schemas
-from flowplane_engine.alerts.deliveries import TEST
-from flowplane_engine.connectors.base.channel import LATER_REASONS, MAX_WEBHOOKS, Webhook
+from flowplane_engine.alerts.deliveries import MAX_WEBHOOKS, TEST
+from flowplane_engine.connectors.base.channel import LATER_REASONS, Channel
+from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
@@ -18,6 +19,7 @@ from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.stalls.schemas import Alert
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -42,7 +44,7 @@ route = Router[_Request]()
 
 
 @route("GET", "alerts")
-def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[schemas.Alert]:
+def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[Alert]:
     """List alerts, the newest first."""
     listing = Listing("alerts", ("id", "id"), is_descending=True)
     listing.filter("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END = ?", query.state)
@@ -53,9 +55,9 @@ def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[schemas.Al
 # Webhooks -------------------------------------------------------------------------------------------------------------
 
 
-def _describe_webhook(request: _Request, webhook: Webhook) -> schemas.Webhook:
+def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
     pending_count, failed_count = request.database.execute(_COUNTS, (webhook.id,)).fetchone()
-    return {
+    described: schemas.Webhook = {
         "id": webhook.id,
         "name": webhook.name,
         # With many services, whoever knows the path may post there.
@@ -66,9 +68,10 @@ def _describe_webhook(request: _Request, webhook: Webhook) -> schemas.Webhook:
         "pending_count": pending_count,
         "failed_count": failed_count,
     }
+    return described if webhook.kind == DEFAULT_CHANNEL else {**described, "kind": webhook.kind}
 
 
-def _find_webhook(request: _Request) -> Webhook:
+def _find_webhook(request: _Request) -> Channel:
     if (webhook := request.view.alerts.webhooks.get(request.name)) is None:
         raise not_found(f"The view has no webhook {request.name[:100]!r}.")
     return webhook
@@ -88,6 +91,8 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     Only this response has the `secret`.
     """
     alerts = request.view.alerts
+    if body.kind not in CHANNELS:
+        raise Refused(f"The body is not valid: `kind` must be one of {', '.join(CHANNELS)}.")
     try:
         target = check_url(body.url, request.view.settings.networks)
     except ValueError as error:
@@ -95,7 +100,7 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     if len(alerts.webhooks) >= MAX_WEBHOOKS:
         detail = f"A cluster has at most {MAX_WEBHOOKS} webhooks. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    webhook = Webhook(
+    webhook = CHANNELS[body.kind](
         name=body.name.strip() or target.host,
         url=body.url,
         reasons=tuple(it for it in dict.fromkeys(body.reasons) if it not in LATER_REASONS),

@@ -2,15 +2,19 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Annotated, Literal, TypeAlias, TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
+from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.contract.types import Input, Opaque, PageQuery, about
-from flowplane_engine.stalls.schemas import Stall
 from flowplane_engine.stalls.stall import Reason
 
 _ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+# The contract offers the choice once there is one.
+_Kind: TypeAlias = Annotated[
+    str, about(f"`{DEFAULT_CHANNEL}` by default.", enum=list(CHANNELS), internal=len(CHANNELS) == 1 or None)
+]
 
 
 class AlertQuery(PageQuery, kw_only=True):
@@ -33,16 +37,7 @@ class NewWebhook(Input, kw_only=True):
     name: Annotated[str, msgspec.Meta(max_length=100), about("The URL's host by default.")] = ""
     reasons: Annotated[list[Reason], about(labels={it.value: it.label for it in Reason})] = []
     processes: Annotated[list[_ProcessId], msgspec.Meta(max_length=50)] = []
-
-
-class Alert(TypedDict):
-    """A stall that has lasted, as it was last seen."""
-
-    id: int
-    state: str
-    opened_at: datetime
-    closed_at: datetime | None
-    stall: Stall
+    kind: _Kind = DEFAULT_CHANNEL
 
 
 class Webhook(TypedDict):
@@ -56,6 +51,7 @@ class Webhook(TypedDict):
     failed_count: int
     reasons: Sequence[str]
     processes: Sequence[str]
+    kind: NotRequired[_Kind]
 
 
 class CreatedWebhook(Webhook):

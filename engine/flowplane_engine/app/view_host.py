@@ -47,14 +47,7 @@ _MAX_RESTART_SECONDS: Final = 60.0
 _MAX_REQUESTS: Final = 32
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 # With one of these the view may have work, even if nothing is deployed.
-_FILES_WITH_WORK: Final = (
-    protocol.WEBHOOKS_FILE,
-    protocol.EXPORTS_FILES,
-    protocol.EVENTS_FILE,
-    protocol.MONITORS_FILE,
-    protocol.SOURCES_FILE,
-    protocol.DAMAGED_FILES,
-)
+_FILES_WITH_WORK: Final = (*(f"{it}*.json" for it in protocol.Section), protocol.EVENTS_FILE, protocol.DAMAGED_FILES)
 # A timeout is an OSError.
 _NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 

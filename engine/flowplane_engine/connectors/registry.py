@@ -1,4 +1,4 @@
-"""The kinds of export, and the files that keep their settings."""
+"""The kinds of export and the channels for alerts. Routes, the contract and the files of settings follow from these."""
 
 from __future__ import annotations
 
@@ -7,17 +7,18 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.connectors.events.export import EventsExport
 from flowplane_engine.connectors.search.export import SearchExport
 from flowplane_engine.connectors.traces.export import TracesExport
+from flowplane_engine.connectors.webhook.channel import Webhook
 
 if TYPE_CHECKING:
+    from flowplane_engine.connectors.base.channel import Channel
     from flowplane_engine.connectors.base.export import Export
 
-KINDS: Final[dict[str, type[Export]]] = {
+EXPORTS: Final[dict[str, type[Export]]] = {
     "search": SearchExport,
     "events": EventsExport,
     "traces": TracesExport,
 }
-
-
-def name_file(kind: str) -> str:
-    """Each kind has its own, because an earlier release takes a kind that it does not know for damage."""
-    return "exports.json" if kind == "search" else f"exports-{kind}.json"
+CHANNELS: Final[dict[str, type[Channel]]] = {
+    "webhook": Webhook,
+}
+DEFAULT_CHANNEL: Final = "webhook"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import Final
 
 import msgspec
@@ -11,16 +12,21 @@ from flowplane_engine.log.client import LogAccess
 MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
-WEBHOOKS_FILE: Final = "webhooks.json"
-EXPORTS_FILES: Final = "exports*.json"
 EVENTS_FILE: Final = "events/events.db"
-SOURCES_FILE: Final = "sources.json"
-MONITORS_FILE: Final = "monitors.json"
 MODELS_FOLDER: Final = "monitor-models"
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
 MESSAGE_QUOTA: Final = "message_quota"
 PRESENCE_SECONDS: Final = 5.0
+
+
+class Section(StrEnum):
+    """A list of settings. Its files in the node's data folder are SECTION.json and SECTION-KIND.json."""
+
+    WEBHOOKS = "webhooks"
+    EXPORTS = "exports"
+    SOURCES = "sources"
+    MONITORS = "monitors"
 
 
 class ViewSettings(msgspec.Struct, frozen=True):

@@ -24,6 +24,15 @@ def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
     return msgspec.Meta(description=description, extra_json_schema=keywords)
 
 
+def list_public_fields(kind: type[msgspec.Struct]) -> list[str]:
+    """Return the names of the fields that are not `internal`."""
+    return [
+        field.name
+        for field in msgspec.structs.fields(kind)
+        if not any((it.extra_json_schema or {}).get("internal") for it in getattr(field.type, "__metadata__", ()))
+    ]
+
+
 Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1), about(format="key")]
 Json: TypeAlias = dict[str, Any]
 # An object whose members the contract does not list.

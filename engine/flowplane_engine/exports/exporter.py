@@ -10,8 +10,9 @@ import time
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.exports import schemas
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.rules import EXPORT_BACKOFF
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.redaction import describe_failure
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _IDLE_SECONDS: Final = 1.0
-_MAX_RETRY_SECONDS: Final = 60.0
 _CLEAN_UP_SECONDS: Final = 900.0
 # In a longer pause, a destination may have been replaced by an empty one without any request failing.
 _UNWATCHED_SECONDS: Final = 10.0
@@ -109,23 +109,22 @@ class Exporter:
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
     async def _keep_working(self) -> None:
-        retry_seconds = _IDLE_SECONDS
+        pauses = EXPORT_BACKOFF.pauses()
         while True:
             try:
                 has_more = self._follower.is_complete and self._journal.is_current and await self.work()
-            except ExportFailed:
-                await asyncio.sleep(retry_seconds)
-                retry_seconds = min(2 * retry_seconds, _MAX_RETRY_SECONDS)
+            except RemoteFailed:
+                await asyncio.sleep(next(pauses))
             else:
-                retry_seconds = _IDLE_SECONDS
+                pauses = EXPORT_BACKOFF.pauses()
                 await asyncio.sleep(0 if has_more else _IDLE_SECONDS)
 
     async def work(self) -> bool:
-        """Send a page and take a step of cleaning up. Return whether more work waits. Raises `ExportFailed`."""
+        """Send a page and take a step of cleaning up. Return whether more work waits. Raises `RemoteFailed`."""
         try:
             await self._prepare()
             await self._send_page()
-        except ExportFailed as error:
+        except RemoteFailed as error:
             self._note_failure(str(error))
             raise
         except sqlite3.Error:
@@ -133,7 +132,7 @@ class Exporter:
         except Exception as error:  # noqa: BLE001 - the view must go on, and the message may quote a record
             logger.error("export_crashed export=%s reason=%s", self.export.id, describe_failure(error))
             self._note_failure(_UNEXPECTED)
-            raise ExportFailed(_UNEXPECTED) from None
+            raise RemoteFailed(_UNEXPECTED) from None
         await self._clean_up()
         # What has changed just now waits for others, because few large requests cost less than many small ones.
         return self._position.is_copying or self._cleaning is not None or self._measure_lag() > 2 * SECOND
@@ -177,7 +176,7 @@ class Exporter:
                 await anext(self._cleaning)
         except StopAsyncIteration:
             self._cleaning = None
-        except ExportFailed as error:
+        except RemoteFailed as error:
             self._cleaning = None
             self._note_error(f"Old records were not deleted. {error}")
 

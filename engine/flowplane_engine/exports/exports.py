@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.base.export import Dependencies
-from flowplane_engine.connectors.registry import KINDS, name_file
-from flowplane_engine.settings.entry_file import EntryFile
+from flowplane_engine.connectors.registry import EXPORTS
+from flowplane_engine.contract.protocol import Section
 
 if TYPE_CHECKING:
     import sqlite3
@@ -18,6 +17,7 @@ if TYPE_CHECKING:
     from flowplane_engine.exports.exporter import Exporter
     from flowplane_engine.feeds.journal import Journal
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.stalls.stall import Stall
 
 _CHECK_SECONDS: Final = 1.0
@@ -30,16 +30,17 @@ class Exports:
         exporters: by the ids of their exports, the oldest first.
     """
 
-    def __init__(self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings) -> None:
+    def __init__(
+        self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings, store: SettingsStore
+    ) -> None:
         self.exporters: dict[str, Exporter] = {}
         self._view = Dependencies(database, follower, settings)
-        self.files = {name: EntryFile(Path(settings.data) / name_file(name), kind) for name, kind in KINDS.items()}
+        self._stored = store.open(Section.EXPORTS, EXPORTS)
         self._journals: dict[type[Journal], Journal] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._has_any = asyncio.Event()
-        stored = [it for file in self.files.values() for it in file.entries]
-        if stored:
-            self._open(sorted(stored, key=lambda export: export.created_at))
+        if self._stored:
+            self._open(sorted(self._stored.values(), key=lambda export: export.created_at))
 
     def list_all(self) -> list[Export]:
         """Return the exports."""
@@ -47,11 +48,13 @@ class Exports:
 
     def add(self, export: Export) -> None:
         """Store an export. Raises `OSError`."""
-        self._store(export.kind, [*self.list_all(), export])
+        self._stored.put(export)
+        self._open([*self.list_all(), export])
 
     def delete(self, export_id: str) -> None:
         """Delete an export. Its destination keeps what it has. Raises `OSError`."""
-        self._store(self.exporters[export_id].export.kind, [it for it in self.list_all() if it.id != export_id])
+        self._stored.delete(export_id)
+        self._open([it for it in self.list_all() if it.id != export_id])
 
     def find_lags(self) -> list[Stall]:
         """Return a stall for each export that lags."""
@@ -71,10 +74,6 @@ class Exports:
         finally:
             self._stop()
 
-    def _store(self, changed_kind: str, exports: list[Export]) -> None:
-        self.files[changed_kind].write([it for it in exports if it.kind == changed_kind])
-        self._open(exports)
-
     def _stop(self) -> None:
         while self._tasks:
             self._tasks.pop().cancel()
@@ -89,7 +88,7 @@ class Exports:
         for kind, journal in self._journals.items():
             served = [export for export, feed, _ in parts if feed.journal is kind]
             journal.serve(
-                served, keeps_others=journal.is_shared and not all(self.files[it.kind].is_complete for it in served)
+                served, keeps_others=journal.is_shared and not all(self._stored.is_complete(type(it)) for it in served)
             )
         self.exporters = {
             export.id: Exporter(export, self._journals[feed.journal], feed, destination, self._view)

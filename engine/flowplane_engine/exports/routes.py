@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 
 import msgspec
 
-from flowplane_engine.connectors.registry import KINDS
+from flowplane_engine.connectors.registry import EXPORTS
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
 from flowplane_engine.exports import schemas
@@ -30,14 +30,16 @@ route = Router[_Request](Since("1.5.0", "has no exports"))
 
 def _describe(exporter: Exporter) -> schemas.Export:
     export = exporter.export
-    return {
+    described = {
         "id": export.id,
         "kind": export.kind,
-        **export.describe(),
+        "destination": export.describe_destination(),
+        **export.describe_options(),
         "includes_variables": export.includes_variables,
         "created_at": to_datetime(export.created_at),
         **exporter.describe(),
     }
+    return cast("schemas.Export", described)
 
 
 @route("GET", "exports")
@@ -49,9 +51,9 @@ def list_exports(request: _Request) -> schemas.Exports:
 
 def _read_export(request: _Request) -> Export:
     members = request.read_body(dict[str, Any])
-    if (kind := KINDS.get(str(members.get("kind")))) is None:
-        raise Refused(f"The body is not valid: `kind` must be one of {', '.join(KINDS)}.")
-    known = {"kind", *kind.__struct_fields__} - {*kind.own_fields}
+    if (kind := EXPORTS.get(str(members.get("kind")))) is None:
+        raise Refused(f"The body is not valid: `kind` must be one of {', '.join(EXPORTS)}.")
+    known = {"kind", *kind.list_request_fields()}
     if unknown := sorted(members.keys() - known):
         raise Refused(f"The body is not valid: this kind of export has no field `{unknown[0][:100]}`.")
     try:
@@ -64,7 +66,7 @@ def _read_export(request: _Request) -> Export:
 
 
 # Whoever names the destination can read there.
-@route("POST", "exports", needs=Scope.READ, own_body=KINDS, proxy_status=HTTPStatus.CREATED)
+@route("POST", "exports", needs=Scope.READ, own_body=EXPORTS, proxy_status=HTTPStatus.CREATED)
 def create_export(request: _Request) -> schemas.CreatedExport:
     """Export to a search server, a Kafka topic, a webhook or a collector of traces.
 
@@ -82,7 +84,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     with writing("exports"):
         exports.add(export)
-    return {**_describe(exports.exporters[export.id]), **export.reveal()}
+    return cast("schemas.CreatedExport", {**_describe(exports.exporters[export.id]), **export.reveal()})
 
 
 @route("DELETE", "exports/{export_id}")

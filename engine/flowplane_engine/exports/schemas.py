@@ -1,33 +1,35 @@
 """The responses about exports. The request for a kind of export is its subclass of `Export`."""
 
-from collections.abc import Sequence
 from datetime import datetime
-from typing import Annotated, Required, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict, get_type_hints
 
-from flowplane_engine.connectors.kafka.settings import Kafka
-from flowplane_engine.contract.types import about
+from flowplane_engine.connectors.base import export
+from flowplane_engine.connectors.registry import EXPORTS
 
 
-class Destination(TypedDict, total=False):
+def _merge(method: str) -> Any:
+    """Return a `TypedDict` with the members that this method returns for any kind."""
+    members: dict[str, Any] = {}
+    for kind in EXPORTS.values():
+        if (function := getattr(kind, method)) is not getattr(export.Export, method):
+            for name, member in get_type_hints(get_type_hints(function)["return"], include_extras=True).items():
+                if members.setdefault(name, member) != member:
+                    raise TypeError(f"Two kinds of export show different members named {name}.")
+    return TypedDict("Merged", members, total=False)  # type: ignore[operator]
+
+
+if TYPE_CHECKING:
+    # A type checker cannot follow the registry. It checks these members where each kind returns them.
+    class _Destinations(TypedDict): ...
+
+    _Options = _Destinations
+    _Secrets = _Destinations
+else:
+    _Destinations, _Options, _Secrets = map(_merge, ("describe_destination", "describe_options", "reveal"))
+
+
+class Destination(_Destinations):
     """Where an export goes, without its credentials."""
-
-    origin: Annotated[str, about("Only for a destination with a URL.")]
-    authentication: Annotated[str, about("Only for search.")]
-    index_prefix: Annotated[str, about("Only for search.")]
-    kafka: Annotated[Kafka, about("Only for events to Kafka.")]
-    topic: Annotated[str, about("Only for events to Kafka.")]
-    format: Annotated[str, about("Only for traces.")]
-    service_name: Annotated[str, about("Only for traces.")]
-
-
-class ExportSettings(TypedDict, total=False):
-    """What depends on an export's kind."""
-
-    destination: Required[Destination]
-    includes_history: Annotated[bool, about("Only for events.")]
-    types: Annotated[Sequence[str], about("Only for events.")]
-    processes: Annotated[Sequence[str], about("Only for events.")]
-    sampling: Annotated[float, about("Only for traces.")]
 
 
 class ExportProgress(TypedDict):
@@ -43,22 +45,17 @@ class ExportProgress(TypedDict):
     error_at: datetime | None
 
 
-class Export(ExportSettings, ExportProgress):
+class Export(_Options, ExportProgress):
     """An export with its state and lag."""
 
     id: str
     kind: str
+    destination: Destination
     created_at: datetime
     includes_variables: bool
 
 
-class ExportSecrets(TypedDict, total=False):
-    """What only the response to an export's creation shows."""
-
-    secret: Annotated[str, about("Only for events to a webhook.")]
-
-
-class CreatedExport(Export, ExportSecrets):
+class CreatedExport(Export, _Secrets):
     """A new export."""
 
 

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.protocol import MONITORS_FILE
+from flowplane_engine.contract.protocol import Section
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.origin import name_own_sources
 from flowplane_engine.monitors.definition import Monitor
 from flowplane_engine.monitors.dependencies import Dependencies
-from flowplane_engine.settings.entry_file import EntryFile
 
 if TYPE_CHECKING:
     import sqlite3
@@ -23,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.monitors.tracker import Tracker
     from flowplane_engine.monitors.trackers import Trackers
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.stalls.finder import StallFinder
     from flowplane_engine.stalls.stall import Stall
 
@@ -44,12 +43,12 @@ class Monitors:
         events: EventStore,
         stalls: StallFinder,
         settings: ViewSettings,
+        store: SettingsStore,
     ) -> None:
         self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings))
-        self.file = EntryFile(Path(settings.data) / MONITORS_FILE, Monitor)
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
-        self.definitions = {monitor.id: monitor for monitor in self.file.entries}
+        self.definitions = store.open(Section.MONITORS, Monitor)
         # The cases of the last monitor may not have been deleted yet.
         if self.definitions or (events.exists and _has_positions(events.database)):
             with suppress(LaterFormat):
@@ -61,7 +60,7 @@ class Monitors:
             from flowplane_engine.monitors.trackers import Trackers  # noqa: PLC0415
 
             self._trackers = Trackers(self._around)
-            self._trackers.follow(list(self.definitions.values()), is_complete=self.file.is_complete)
+            self._follow(self._trackers)
             self._is_open.set()
         return self._trackers
 
@@ -71,11 +70,15 @@ class Monitors:
 
     def put(self, monitor: Monitor) -> None:
         """Add or replace a monitor. Raises `OSError` and `LaterFormat`."""
-        self._store({**self.definitions, monitor.id: monitor})
+        trackers = self.open()
+        self.definitions.put(monitor)
+        self._follow(trackers)
 
     def delete(self, monitor_id: str) -> None:
         """Delete a monitor. Its cases follow bit by bit. Raises `OSError` and `LaterFormat`."""
-        self._store({key: monitor for key, monitor in self.definitions.items() if key != monitor_id})
+        trackers = self.open()
+        self.definitions.delete(monitor_id)
+        self._follow(trackers)
 
     def find_stalls(self, now: int) -> list[Stall]:
         """Return the stalls of all monitors, those with the most cases first."""
@@ -100,11 +103,8 @@ class Monitors:
     def _list_trackers(self) -> list[Tracker]:
         return list(self._trackers.read_all().values()) if self._trackers else []
 
-    def _store(self, definitions: dict[str, Monitor]) -> None:
-        trackers, monitors = self.open(), list(definitions.values())
-        self.file.write(monitors)
-        self.definitions = definitions
-        trackers.follow(monitors, is_complete=self.file.is_complete)
+    def _follow(self, trackers: Trackers) -> None:
+        trackers.follow(list(self.definitions.values()), is_complete=self.definitions.is_complete())
 
 
 def _has_positions(database: sqlite3.Connection) -> bool:

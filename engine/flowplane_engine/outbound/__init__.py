@@ -1,1 +1,1 @@
-"""Requests to the servers that a tenant names, for webhooks and exports."""
+"""Reaches the servers that a tenant names, by the same rules for alerts, exports and sources."""

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from concurrent.futures import ThreadPoolExecutor
+import time
+from asyncio import sleep
 from contextlib import suppress
-from functools import partial
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import h11
 
 from flowplane_engine import __version__
-from flowplane_engine.outbound.addresses import UNENCRYPTED, resolve_allowed
-from flowplane_engine.support.trust import make_client_context
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.resolver import Resolver
+from flowplane_engine.outbound.rules import HttpRules, Outcome, read_retry_after
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -23,11 +23,6 @@ if TYPE_CHECKING:
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
-_NOT_PUBLIC: Final = "The host is unknown, or has an address that is not public."
-
-
-class NoResponse(Exception):
-    """The message says why, and has nothing that the server has sent."""
 
 
 class Response(NamedTuple):
@@ -38,82 +33,54 @@ class Response(NamedTuple):
     body: bytes
 
 
-class HttpsClient:
+class Sender:
     """Each request has a connection of its own."""
 
-    def __init__(
-        self, networks: Sequence[str], noun: str, timeout_seconds: float, *, authority: str = "", lookups: int = 1
-    ) -> None:
-        """Prepare a client.
+    def __init__(self, rules: HttpRules, networks: Sequence[str], authority: str = "", lookups: int = 1) -> None:
+        """The arguments after the rules are those of `Resolver`."""
+        self._rules = rules
+        self._resolver = Resolver(networks, authority, lookups)
+        self._paused_until: dict[Target, float] = {}
 
-        Args:
-            networks: are allowed although they are not public.
-            noun: what errors call the server.
-            timeout_seconds: for a whole request.
-            authority: certificates in PEM that are trusted instead of the system's.
-            lookups: how many names may be looked up at once.
-        """
-        self._networks = networks
-        self._noun = noun
-        self._timeout_seconds = timeout_seconds
-        # A lookup cannot be cancelled. In the loop's own threads, slow ones would keep the view from its log server.
-        self._threads = ThreadPoolExecutor(lookups, "https")
-        self._tls = self._threads.submit(make_client_context, authority)
+    async def send(self, target: Target, headers: Mapping[str, str], body: bytes, method: str = "POST") -> Response:
+        """Return the response, whatever its status. Raises `RemoteFailed` without one."""
+        if target in self._paused_until:
+            await sleep(self._paused_until.pop(target) - time.monotonic())
+        response = await self._exchange(method, target, headers, body)
+        if self._rules.obeys_retry_after and self._rules.classify(response.status) is Outcome.DEFERRED:
+            self._paused_until[target] = time.monotonic() + read_retry_after(response.headers.get(b"retry-after", b""))
+        return response
 
-    async def request(
-        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int = 0
-    ) -> tuple[int, bytes]:
-        """Return the response's status, and its body up to about `max_bytes`. Raises `NoResponse`."""
-        response = await self.exchange(method, target, headers, body, max_bytes)
-        return response.status, response.body
-
-    async def exchange(
-        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, max_bytes: int
-    ) -> Response:
-        """Like `request`, but with the response's headers."""
+    async def _exchange(self, method: str, target: Target, headers: Mapping[str, str], body: bytes) -> Response:
+        noun, seconds = self._rules.noun, self._rules.timeout_seconds
         try:
-            async with asyncio.timeout(self._timeout_seconds):
-                tls = await asyncio.shield(asyncio.wrap_future(self._tls))
-                reader, writer = await self._connect(target, await self._resolve(target))
+            async with asyncio.timeout(seconds):
+                tls = await self._resolver.load_tls()
+                reader, writer = await self._connect(target)
                 try:
                     if target.is_encrypted:
                         await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
                     connection = h11.Connection(h11.CLIENT)
                     writer.write(connection.send(_make_head(method, target, headers, len(body))))
                     writer.write(connection.send(h11.Data(data=body)))
-                    return await _read_response(connection, reader, max_bytes)
+                    return await _read_response(connection, reader, self._rules.max_response_bytes)
                 finally:
                     writer.transport.abort()
         except TimeoutError:
-            raise NoResponse(f"The {self._noun} did not respond within {self._timeout_seconds:.0f} s.") from None
+            raise RemoteFailed(f"The {noun} did not respond within {seconds:.0f} s.") from None
         except ssl.SSLCertVerificationError:
-            raise NoResponse(f"The {self._noun}'s certificate is not trusted, expired, or for another host.") from None
+            raise RemoteFailed(f"The {noun}'s certificate is not trusted, expired, or for another host.") from None
         except (OSError, h11.ProtocolError):
-            raise NoResponse(
-                f"The {self._noun} closed the connection, or does not speak {target.scheme.upper()}."
+            raise RemoteFailed(
+                f"The {noun} closed the connection, or does not speak {target.scheme.upper()}."
             ) from None
 
-    async def _resolve(self, target: Target) -> list[str]:
-        look_up = partial(resolve_allowed, target.host, target.port, self._networks, is_encrypted=target.is_encrypted)
-        if addresses := await asyncio.get_running_loop().run_in_executor(self._threads, look_up):
-            return addresses
-        raise NoResponse(_NOT_PUBLIC if target.is_encrypted else f"The host is unknown, or not allowed. {UNENCRYPTED}")
-
-    async def _connect(self, target: Target, addresses: list[str]) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        # By address, because a second lookup of the name may give another one.
-        for address in addresses:
+    async def _connect(self, target: Target) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        for address in await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted):
             with suppress(OSError):
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     return await asyncio.open_connection(address, target.port)
-        raise NoResponse(f"The {self._noun} accepts no connection, or a firewall is in the way.")
-
-
-def describe_refusal(status: int) -> str | None:
-    """Return a sentence, unless a webhook's receiver has confirmed a request with this status."""
-    if status < HTTPStatus.MULTIPLE_CHOICES:
-        return None
-    advice = " Redirects are not followed, so use the final URL." if status < HTTPStatus.BAD_REQUEST else ""
-    return f"The receiver responded with {status}.{advice}"
+        raise RemoteFailed(f"The {self._rules.noun} accepts no connection, or a firewall is in the way.")
 
 
 def _make_head(method: str, target: Target, headers: Mapping[str, str], length: int) -> h11.Request:

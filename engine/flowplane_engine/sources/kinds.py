@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.sources.reader import Reader, pauses
+from flowplane_engine.outbound.rules import SOURCE_BACKOFF
+from flowplane_engine.sources.reader import Reader
 from flowplane_engine.sources.records import Unusable, to_events, to_messages
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ class MessageReader(Reader):
 
     async def _publish(self, command: Command) -> bool:
         """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""
-        seconds = pauses()
+        seconds = SOURCE_BACKOFF.pauses()
         while (answer := await self._view.send_command(command)).status != HTTPStatus.OK:
             problem = msgspec.json.decode(answer.body)
             if problem["title"] == "ALREADY_EXISTS":

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 import msgspec
 
 from flowplane_engine.connectors.kafka.consumer import Consumer, Edge
-from flowplane_engine.connectors.kafka.errors import KafkaFailed
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.sources import schemas
 from flowplane_engine.sources.losses import Loss, Skipping, find_losses
 from flowplane_engine.sources.position import Position
@@ -33,8 +34,6 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _PAGE_BYTES: Final = 1024 * 1024
-_FIRST_PAUSE_SECONDS: Final = 0.25
-_MAX_PAUSE_SECONDS: Final = 15.0
 _CURRENT_MS: Final = 10 * SECOND
 # Skipping has ended after this many times the longest lag, which makes an hour by default.
 _CALM_LAGS: Final = 12
@@ -53,14 +52,6 @@ class Page(msgspec.Struct):
     size: int = 0
 
 
-def pauses() -> Iterator[float]:
-    """Yield the growing seconds between attempts."""
-    seconds = _FIRST_PAUSE_SECONDS
-    while True:
-        yield seconds
-        seconds = min(2 * seconds, _MAX_PAUSE_SECONDS)
-
-
 class Reader(ABC):
     """It holds one response of each broker and one page in memory. A subclass decides what becomes of a page."""
 
@@ -72,7 +63,7 @@ class Reader(ABC):
         self._view = view
         self._consumer = Consumer(source.kafka, view.settings.networks, source.topics)
         self._ends: dict[Partition, int] = {}
-        self._pauses = pauses()
+        self._pauses = SOURCE_BACKOFF.pauses()
 
     @abstractmethod
     async def _take(self, page: Page) -> None:
@@ -147,7 +138,7 @@ class Reader(ABC):
             await self._read()
             # The other topics and partitions have had their turn.
             self._consumer.check_topics()
-        except KafkaFailed as failure:
+        except RemoteFailed as failure:
             return str(failure)
         except (sqlite3.Error, ChannelClosed):
             raise
@@ -227,7 +218,7 @@ class Reader(ABC):
 
     async def _finish(self, page: Page) -> None:
         await self._take(page)
-        self._pauses = pauses()
+        self._pauses = SOURCE_BACKOFF.pauses()
         await asyncio.sleep(0)
 
     async def _pass_gap(self, part: Fetched) -> None:
@@ -269,7 +260,7 @@ class Reader(ABC):
         return None if is_over else tally.skipping
 
     def _note_success(self) -> None:
-        self._pauses = pauses()
+        self._pauses = SOURCE_BACKOFF.pauses()
         tally, offsets = self.position.tally, self.position.offsets
         is_behind = any(offsets[partition] < end for partition, end in self._ends.items())
         behind_since = (tally.behind_since or self._now) if is_behind else None

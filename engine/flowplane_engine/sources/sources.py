@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.protocol import SOURCES_FILE
+from flowplane_engine.contract.protocol import Section
 from flowplane_engine.events.file import LaterFormat
-from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.source import Source
 
 if TYPE_CHECKING:
+    from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.sources.reader import Reader
     from flowplane_engine.stalls.stall import Stall
 
@@ -27,27 +26,27 @@ class Sources:
         readers: by the ids of their sources.
     """
 
-    def __init__(self, view: Dependencies) -> None:
+    def __init__(self, view: Dependencies, store: SettingsStore) -> None:
         self.readers: dict[str, Reader] = {}
         self._view = view
-        self.file = EntryFile(Path(view.settings.data) / SOURCES_FILE, Source)
+        self._stored = store.open(Section.SOURCES, Source)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._has_changed = asyncio.Event()
         # After a downgrade, the sources rest with the file of their offsets.
         with suppress(LaterFormat):
-            self.readers = {source.id: self._open(source) for source in self.file.entries}
+            self.readers = {source.id: self._open(source) for source in self._stored.values()}
 
     def add(self, source: Source) -> Reader:
         """Store a source, which begins to read. Raises `OSError` and `LaterFormat`."""
         reader = self._open(source)
-        self.file.write([*(it.source for it in self.readers.values()), source])
+        self._stored.put(source)
         self.readers[source.id] = reader
         self._has_changed.set()
         return reader
 
     def delete(self, source_id: str) -> None:
         """Delete a source with its offsets. Its events stay. Raises `OSError`."""
-        self.file.write([it.source for it in self.readers.values() if it.source.id != source_id])
+        self._stored.delete(source_id)
         if task := self._tasks.pop(source_id, None):
             task.cancel()
         self.readers.pop(source_id).position.delete()

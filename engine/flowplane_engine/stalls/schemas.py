@@ -22,3 +22,13 @@ class Stall(TypedDict):
     element_id: str | None
     element_name: str | None
     is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]
+
+
+class Alert(TypedDict):
+    """A stall that has lasted, as it was last seen."""
+
+    id: int
+    state: str
+    opened_at: datetime
+    closed_at: datetime | None
+    stall: Stall

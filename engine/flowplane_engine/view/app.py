@@ -14,7 +14,7 @@ from flowplane_engine.monitors.monitors import Monitors
 from flowplane_engine.projection.follower import Follower
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
-from flowplane_engine.settings.damaged_files import find_damaged_files
+from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.sources import Sources
 from flowplane_engine.stalls.finder import StallFinder
@@ -43,6 +43,7 @@ class View:
         """`send_command` runs the commands of repairs and sources."""
         self.database = database
         self.settings = settings
+        self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress)
         self.events = EventStore(self.follower, settings)
         self.event_commits = GroupCommits(self.events)
@@ -50,23 +51,15 @@ class View:
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, send_command)
-        self.exports = Exports(database, self.follower, settings)
-        self.sources = Sources(Dependencies(self.events, self.follower, settings, send_command))
-        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings)
-        self.comparisons = Comparisons(settings)
-        self.alerts = Alerts(database, self.follower, settings, self.find_stalls, self.monitors.list_unevaluated)
+        self.exports = Exports(database, self.follower, settings, store)
+        self.sources = Sources(Dependencies(self.events, self.follower, settings, send_command), store)
+        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store)
+        self.comparisons = Comparisons(store)
+        self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         of_nodes = [*self._shortages.find(self.follower.progress), *find_own_lag(self.follower)]
-        return [*of_nodes, *in_workflows, *lags, *self._find_unreadable_data()]
-
-    def _find_unreadable_data(self) -> list[Stall]:
-        files = self.alerts.file, self.sources.file, self.monitors.file
-        return [
-            *find_damaged_files(Path(self.settings.data)),
-            *(stall for part in (*files, self.events, self.comparisons) for stall in part.find_stalls()),
-            *(stall for file in self.exports.files.values() for stall in file.find_stalls()),
-        ]
+        return [*of_nodes, *in_workflows, *lags, *self.store.find_stalls(), *self.events.find_stalls()]

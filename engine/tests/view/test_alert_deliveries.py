@@ -7,7 +7,8 @@ from contextlib import closing
 import pytest
 from flowplane_engine.alerts import deliveries
 from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
-from flowplane_engine.connectors.base.channel import Webhook
+from flowplane_engine.connectors.webhook.channel import Webhook
+from flowplane_engine.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.projection.database import open_database
 from tests.view.receiver import NETWORK, Receiver
 
@@ -16,7 +17,7 @@ OPENED = "alert.opened"
 
 @pytest.fixture
 def receiver(tmp_path, monkeypatch):
-    monkeypatch.setattr(deliveries, "FIRST_RETRY_MS", 1)
+    monkeypatch.setattr(deliveries, "ALERT_BACKOFF", ALERT_BACKOFF._replace(first_seconds=0.001))
     monkeypatch.setattr(deliveries, "_PAUSE_SECONDS", 0)
     with Receiver(tmp_path) as receiver:
         monkeypatch.setenv("SSL_CERT_FILE", str(receiver.certificate))
@@ -63,7 +64,7 @@ def test_a_rejected_message_makes_way_and_no_redirect_is_followed(database, rece
 
 
 def test_the_pauses_double_up_to_a_quarter_of_an_hour_and_end_after_a_day(database, receiver, monkeypatch):
-    monkeypatch.setattr(deliveries, "FIRST_RETRY_MS", 5000)
+    monkeypatch.setattr(deliveries, "ALERT_BACKOFF", ALERT_BACKOFF)
     start = time.time_ns() // 1_000_000
 
     def skip_pause():
@@ -102,7 +103,7 @@ def test_a_proxy_in_the_environment_is_not_used(database, receiver, monkeypatch)
 
 
 def test_a_silent_receiver_times_out(database, receiver, monkeypatch):
-    monkeypatch.setattr(deliveries, "_TIMEOUT_SECONDS", 0.2)
+    monkeypatch.setattr(Webhook, "rules", Webhook.rules._replace(timeout_seconds=0.2))
     assert "did not respond" in deliver(database, receiver.url("/slow"), TEST)[1][0][3]
 
 

@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 
 import httpx
 import pytest
-from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.exports import exporter
 from flowplane_engine.feeds.rows import records
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection import retention
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
@@ -111,10 +111,10 @@ def test_a_page_is_repeated_until_all_of_it_is_stored(scenario, proxy, indices):
 
     proxy.loses_bulk_responses = True
     indices.request("PUT", f"/{first}/_settings", {"index.blocks.write": True})
-    with pytest.raises(ExportFailed, match="closed the connection"):
+    with pytest.raises(RemoteFailed, match="closed the connection"):
         scenario.export()
     proxy.loses_bulk_responses = False
-    with pytest.raises(ExportFailed, match=r"403 \(cluster_block_exception\)"):
+    with pytest.raises(RemoteFailed, match=r"403 \(cluster_block_exception\)"):
         scenario.export()
     assert (scenario.describe()["state"], indices.states()) == ("failing", {early: "active", late: "completed"})
 
@@ -192,7 +192,7 @@ def test_instances_are_deleted_by_size_age_and_outcome(scenario, proxy, indices)
 def test_another_cluster_cannot_use_the_same_prefix(scenario):
     scenario.export()
     scenario.restart(cluster="another")
-    with pytest.raises(ExportFailed, match="another prefix"):
+    with pytest.raises(RemoteFailed, match="another prefix"):
         scenario.export()
 
 
@@ -212,7 +212,7 @@ def test_a_failure_has_a_sentence_and_loses_nothing(tmp_path, proxy, indices, ch
     proxy.responses["_bulk"] = response
     scenario.finish()
     pending = scenario.describe()["pending_count"]
-    with pytest.raises(ExportFailed, match=sentence):
+    with pytest.raises(RemoteFailed, match=sentence):
         scenario.export()
     assert (scenario.describe()["pending_count"], scenario.describe()["sent_count"]) == (pending, 0)
 

@@ -7,6 +7,7 @@ import sys
 import pytest
 from flowplane_engine.connectors.search.server import SearchServer
 from flowplane_engine.exports import exporter
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection import retention
 from tests.view.opensearch.exported import ExportScenario
 from tests.view.opensearch.proxy import Proxy
@@ -95,11 +96,11 @@ def test_an_export_copies_again_to_an_empty_server_that_did_not_confirm_its_temp
         scenario.database.execute("UPDATE export_positions SET source = 4")
         scenario.restart()
         proxy.responses = {"_refresh": (200, b"{}"), "_bulk": (503, b""), "_index_template": (404, b"")}
-        with pytest.raises(exporter.ExportFailed, match="404"):
+        with pytest.raises(RemoteFailed, match="404"):
             scenario.export()
         stored = {"index_templates": [{"index_template": {"_meta": {"cluster": str(tmp_path)}}}]}
         proxy.responses["_index_template"] = 200, json.dumps(stored).encode()
-        with pytest.raises(exporter.ExportFailed, match="503"):
+        with pytest.raises(RemoteFailed, match="503"):
             scenario.export()
     assert count(scenario, "export_positions WHERE source = 0") == 1
 
@@ -118,7 +119,7 @@ def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):
 def test_a_bug_in_an_export_is_a_failure_whose_message_is_not_logged(scenario, monkeypatch, caplog):
     scenario.create_export(DESTINATION)
     monkeypatch.setattr(SearchServer, "prepare", lambda _: int("private"))
-    with pytest.raises(exporter.ExportFailed, match="unexpectedly"):
+    with pytest.raises(RemoteFailed, match="unexpectedly"):
         scenario.export()
     assert (scenario.describe()["state"], "private" in caplog.text) == ("failing", False)
 

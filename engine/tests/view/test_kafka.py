@@ -6,9 +6,9 @@ from contextlib import closing
 
 import pytest
 from flowplane_engine.connectors.kafka import connections
-from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
 from flowplane_engine.connectors.kafka.settings import KafkaConnection
+from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 
@@ -76,7 +76,7 @@ def test_a_record_arrives_over_tls_with_sasl_and_nothing_is_logged(kafka, mechan
 
 def test_records_keep_their_order_and_a_batch_that_is_too_large_is_refused_whole(kafka):
     topic, settings = kafka.create_topic(3, {"max.message.bytes": "2000"}), {"bootstrap_servers": kafka.address}
-    with pytest.raises(BatchTooLarge):
+    with pytest.raises(TooLarge):
         produce(topic, [RECORD, RECORD._replace(value=b"x" * 3000)], **settings, tls=False)
     produce(topic, [OutgoingRecord(b"%d" % (n % 5), b"%d" % n) for n in range(50)], **settings, tls=False)
     stored = kafka.read(topic)
@@ -97,7 +97,7 @@ def test_each_failure_has_its_sentence(kafka):
         ({"tls": False, "ca_certificate": ""}, "expects TLS or SASL"),
         (anonymous, "expects TLS or SASL"),
     ]:
-        with pytest.raises(KafkaFailed, match=sentence):
+        with pytest.raises(RemoteFailed, match=sentence):
             produce(topic, **with_sasl(kafka) | changes)
 
 
@@ -109,7 +109,7 @@ def test_the_next_bootstrap_server_is_tried(kafka):
 def test_an_advertised_broker_is_checked_too(kafka):
     topic, settings = kafka.create_topic(), {"bootstrap_servers": kafka.relayed_address, "tls": False}
     with Relay(kafka.relay_address, kafka.relayed_address) as relay:
-        with pytest.raises(KafkaFailed, match=f"{kafka.relay_address} is unknown, or not allowed"):
+        with pytest.raises(RemoteFailed, match=f"{kafka.relay_address} is unknown, or not allowed"):
             produce(topic, networks=["127.0.0.1/32"], **settings)
         assert relay.connections == 0
         produce(topic, **settings)

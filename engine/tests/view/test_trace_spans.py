@@ -5,11 +5,11 @@ import time
 from email.utils import formatdate
 
 import pytest
-from flowplane_engine.connectors.base.destination import ExportFailed
-from flowplane_engine.connectors.traces import collector
 from flowplane_engine.connectors.traces.feed import PAGE_SPANS, SpanFeed
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.exports import exporter
+from flowplane_engine.outbound import sender
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.database import TRACE_TABLES
 from flowplane_engine.projection.traces import MAX_NOTED_ATTEMPTS
@@ -178,7 +178,7 @@ def test_unsent_spans_are_deleted_with_the_history_and_counted(scenario):
 def test_some_statuses_make_it_send_again(scenario, backend, status):
     backend.responses.append((status, {}, b"hidden"))
     scenario.finish()
-    with pytest.raises(ExportFailed, match=str(status)):
+    with pytest.raises(RemoteFailed, match=str(status)):
         scenario.export()
     assert scenario.describe()["state"] == "failing"
     assert (scenario.export()["state"], backend.list_paths()) == ("current", ONE_INSTANCE)
@@ -236,11 +236,11 @@ def test_it_pauses_as_long_as_the_collector_asks(scenario, backend, monkeypatch,
         pauses.append(pause)
 
     pauses = []
-    monkeypatch.setattr(collector, "sleep", note_pause)
+    monkeypatch.setattr(sender, "sleep", note_pause)
     retry_after = formatdate(time.time() + 100, usegmt=True) if retry_after is ... else retry_after
     backend.responses.append((429, {"Retry-After": retry_after}, b""))
     scenario.finish()
-    with pytest.raises(ExportFailed):
+    with pytest.raises(RemoteFailed):
         scenario.export()
     scenario.export()
     assert seconds - 50 < pauses[-1] <= seconds

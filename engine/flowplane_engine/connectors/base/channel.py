@@ -1,24 +1,28 @@
-"""A webhook: where it leads, and which alerts it wants."""
+"""What each channel for alerts has, and must do. The routes call all of them webhooks."""
 
 from __future__ import annotations
 
 import secrets
-from typing import Final
+from typing import ClassVar, Final
 
 import msgspec
 
 from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.outbound.rules import HttpRules
 from flowplane_engine.outbound.signatures import make_secret
+from flowplane_engine.stalls.schemas import Alert
 from flowplane_engine.stalls.stall import Reason
 
-MAX_WEBHOOKS: Final = 10
 _FIRST_REASONS: Final = ("lagging_view", "incident", "overdue_timer", "no_worker", "unmatched_message", "long_wait")
 # Releases up to 1.6.0 may take any other in `reasons` for damage, and lose all webhooks after a downgrade.
 LATER_REASONS: Final = tuple(reason for reason in Reason if reason not in _FIRST_REASONS)
 
 
-class Webhook(msgspec.Struct, frozen=True, kw_only=True):
+class Channel(msgspec.Struct, frozen=True, kw_only=True):
     """Where alerts go. An empty filter lets all of them pass."""
+
+    kind: ClassVar[str]
+    rules: ClassVar[HttpRules] = HttpRules(timeout_seconds=15)
 
     id: str = msgspec.field(default_factory=lambda: f"wh_{secrets.token_hex(8)}")
     name: str
@@ -34,7 +38,7 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
         parse_url(self.url)
 
     def __repr__(self) -> str:
-        return f"Webhook({self.id})"
+        return f"{type(self).__name__}({self.id})"
 
     @property
     def all_reasons(self) -> tuple[str, ...]:
@@ -45,3 +49,11 @@ class Webhook(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether an alert passes both filters."""
         reasons = self.all_reasons
         return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
+
+    def encode(self, message_type: str, time: int, alert: Alert | None) -> bytes:
+        """Return the JSON of a message about something that happened at this time. A test has no alert."""
+        raise NotImplementedError
+
+    def make_headers(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
+        """Return the channel's own headers for an attempt at this time."""
+        return {}

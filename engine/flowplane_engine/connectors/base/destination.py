@@ -11,12 +11,8 @@ if TYPE_CHECKING:
 _Record = TypeVar("_Record")
 
 
-class ExportFailed(Exception):
-    """The destination cannot be used now. The message says why, and quotes no record and no secret."""
-
-
 class Destination(ABC, Generic[_Record]):
-    """All methods but `close` raise `ExportFailed`, and can be repeated without harm.
+    """All methods but `close` raise `RemoteFailed`, and can be repeated without harm.
 
     Attributes:
         rejection: tells people why records were left out.

@@ -7,8 +7,9 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.base.cloud_events import encode, shorten
-from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.connectors.base.destination import Destination
 from flowplane_engine.feeds.transitions.transition import Transition
+from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -19,11 +20,7 @@ if TYPE_CHECKING:
 BATCH_BYTES: Final = 96 * 1024
 
 
-class TooLarge(Exception):
-    """The destination has refused a whole batch because of its size."""
-
-
-class Sender(Destination[Transition]):
+class EventBatches(Destination[Transition]):
     """What all destinations of events share."""
 
     rejection = "Some events were too large for the destination. They were sent without their long values."
@@ -50,7 +47,7 @@ class Sender(Destination[Transition]):
 
     @abstractmethod
     async def _send_batch(self, batch: list[Encoded]) -> None:
-        """Return when the destination has confirmed all of it. Raises `TooLarge` and `ExportFailed`."""
+        """Return when the destination has confirmed all of it. Raises `TooLarge` and `RemoteFailed`."""
 
     async def _send_batches(self) -> None:
         while self._batches:
@@ -67,7 +64,7 @@ class Sender(Destination[Transition]):
         if half := len(batch) // 2:
             return [batch[:half], batch[half:]]
         if batch[0].is_shortened:
-            raise ExportFailed("The destination takes no event, however short. Raise its limit on size.")
+            raise RemoteFailed("The destination takes no event, however short. Raise its limit on size.")
         return [[shorten(self._source, batch[0].transition)]]
 
 

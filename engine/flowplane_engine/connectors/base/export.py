@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import secrets
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.types import about
-from flowplane_engine.exports import schemas
+from flowplane_engine.contract.types import about, list_public_fields
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from flowplane_engine.connectors.base.destination import Destination
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.feeds.journal import Feed
     from flowplane_engine.projection.follower import Follower
+
+Origin: TypeAlias = Annotated[str, about("Only for a destination with a URL.")]
 
 
 class Dependencies(NamedTuple):
@@ -31,15 +32,16 @@ class Dependencies(NamedTuple):
 class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
     """What goes where. A kind is a subclass with a tag, whose fields are those of its request.
 
+    Where a kind overrides `describe_destination`, `describe_options` or `reveal`, it returns a `TypedDict`. The
+    contract takes the members of responses from these annotations.
+
     Attributes:
         first_release: the first one that has this kind.
         max_count: how many of this kind a cluster may have.
-        own_fields: those that the view sets, and a request must not have.
     """
 
     first_release: ClassVar[str]
     max_count: ClassVar[int] = 1
-    own_fields: ClassVar[tuple[str, ...]] = ("id", "created_at")
 
     id: Annotated[str, about(internal=True)] = msgspec.field(default_factory=lambda: f"ex_{secrets.token_hex(8)}")
     includes_variables: Annotated[bool, about("Needs `variables:read`.")] = False
@@ -58,20 +60,30 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """The time before which it wants nothing of the history."""
         return 0
 
+    @classmethod
+    def list_request_fields(cls) -> set[str]:
+        """Return the fields that the view does not set itself."""
+        # A kind may hide this one from the contract, but clients of the engine send it with all kinds.
+        return {"includes_variables", *list_public_fields(cls)}
+
     def repeats(self, other: Export) -> bool:
         """Return whether the same request has made the other one."""
-        names = {*self.__struct_fields__} - {*self.own_fields}
+        names = self.list_request_fields()
         return self.kind == other.kind and all(getattr(self, name) == getattr(other, name) for name in names)
 
     def clean(self, networks: Sequence[str]) -> Export:
         """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
         raise NotImplementedError
 
-    def describe(self) -> schemas.ExportSettings:
-        """Return the kind's own fields, as far as they may be shown."""
+    def describe_destination(self) -> Mapping[str, object]:
+        """Return what may be shown of its destination."""
         raise NotImplementedError
 
-    def reveal(self) -> schemas.ExportSecrets:
+    def describe_options(self) -> Mapping[str, object]:
+        """Return the kind's other fields."""
+        return {}
+
+    def reveal(self) -> Mapping[str, object]:
         """Return what only the response to its creation shows."""
         return {}
 

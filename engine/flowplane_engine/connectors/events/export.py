@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, ClassVar
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated, ClassVar, TypedDict
 
 import msgspec
 from msgspec.structs import replace
 
 from flowplane_engine.connectors.base.event_types import PREFIX, choose_types
 from flowplane_engine.connectors.base.export import Export
-from flowplane_engine.connectors.events.settings import EventsDestination
+from flowplane_engine.connectors.events.settings import EventsDestination, ShownDestination
 from flowplane_engine.contract.types import about
 from flowplane_engine.events.origin import name_source
-from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.signatures import make_secret
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from flowplane_engine.connectors.base.destination import Destination
     from flowplane_engine.connectors.base.export import Dependencies
     from flowplane_engine.feeds.journal import Feed
@@ -26,12 +24,21 @@ if TYPE_CHECKING:
 _Names = Annotated[tuple[Annotated[str, msgspec.Meta(max_length=1000)], ...], msgspec.Meta(max_length=100)]
 
 
+class _Options(TypedDict):
+    includes_history: Annotated[bool, about("Only for events.")]
+    types: Annotated[Sequence[str], about("Only for events.")]
+    processes: Annotated[Sequence[str], about("Only for events.")]
+
+
+class _Secrets(TypedDict, total=False):
+    secret: Annotated[str, about("Only for events to a webhook.")]
+
+
 class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     """Sends CloudEvents, at least once and in order for each instance."""
 
     first_release: ClassVar[str] = "1.6.0"
     max_count: ClassVar[int] = 5
-    own_fields: ClassVar[tuple[str, ...]] = (*Export.own_fields, "secret")
 
     destination: EventsDestination
     types: Annotated[_Names, about("Such as `instance.completed` or `incident.*`. All by default.")] = ()
@@ -55,16 +62,15 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             secret=make_secret() if destination.url else "",
         )
 
-    def describe(self) -> schemas.ExportSettings:
-        """Leave the credentials and the secret out."""
-        return {
-            "destination": self.destination.describe(),
-            "types": self.types,
-            "processes": self.processes,
-            "includes_history": self.includes_history,
-        }
+    def describe_destination(self) -> ShownDestination:
+        """Leave the credentials out."""
+        return self.destination.describe()
 
-    def reveal(self) -> schemas.ExportSecrets:
+    def describe_options(self) -> _Options:
+        """Return what it sends."""
+        return {"types": self.types, "processes": self.processes, "includes_history": self.includes_history}
+
+    def reveal(self) -> _Secrets:
         """Return a webhook's secret."""
         return {"secret": self.secret} if self.secret else {}
 
@@ -73,16 +79,16 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         from flowplane_engine.feeds.transitions.feed import TransitionFeed  # noqa: PLC0415
 
         feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=self.since)
-        return feed, self._make_sender(name_source(view.settings, self.id), view.settings.networks)
+        return feed, self._make_destination(name_source(view.settings, self.id), view.settings.networks)
 
-    def _make_sender(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
+    def _make_destination(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
         if self.destination.kafka:
-            from flowplane_engine.connectors.kafka.topic import TopicSender  # noqa: PLC0415
+            from flowplane_engine.connectors.kafka.topic import Topic  # noqa: PLC0415
 
-            return TopicSender(source, self.destination.kafka, self.destination.topic, networks)
-        from flowplane_engine.connectors.webhook.receiver import WebhookSender  # noqa: PLC0415
+            return Topic(source, self.destination.kafka, self.destination.topic, networks)
+        from flowplane_engine.connectors.webhook.receiver import Receiver  # noqa: PLC0415
 
-        return WebhookSender(source, self.destination, self.secret, networks)
+        return Receiver(source, self.destination.url, self.destination.ca_certificate, self.secret, networks)
 
     def _wants(self, transition: Transition) -> bool:
         has_type = not self.types or PREFIX + transition.type in self.types

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
 import msgspec
 
-from flowplane_engine.connectors.kafka.settings import KafkaConnection, clean_topic
+from flowplane_engine.connectors.base.export import Origin
+from flowplane_engine.connectors.kafka.settings import Kafka, KafkaConnection, clean_topic
 from flowplane_engine.contract.types import about
-from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
@@ -16,6 +16,14 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
+
+
+class ShownDestination(TypedDict, total=False):
+    """What responses have of the destination."""
+
+    origin: Origin
+    kafka: Annotated[Kafka, about("Only for events to Kafka.")]
+    topic: Annotated[str, about("Only for events to Kafka.")]
 
 
 class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -32,7 +40,7 @@ class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     def __repr__(self) -> str:
         return "EventsDestination()"
 
-    def describe(self) -> schemas.Destination:
+    def describe(self) -> ShownDestination:
         """Return what may be shown."""
         if self.kafka:
             return {"kafka": self.kafka.describe(), "topic": self.topic}

@@ -7,8 +7,9 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from flowplane_engine.connectors.kafka.connections import Connections
-from flowplane_engine.connectors.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, KafkaFailed, check_code
+from flowplane_engine.connectors.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, check_code
 from flowplane_engine.connectors.kafka.metadata import TopicsRequest, read_topics
+from flowplane_engine.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -30,7 +31,7 @@ class Partition(NamedTuple):
 
 
 class KafkaClient:
-    """Nothing happens in the background. After `KafkaFailed`, call `close` and try again later.
+    """Nothing happens in the background. After `RemoteFailed`, call `close` and try again later.
 
     Attributes:
         leaders: of all partitions, as of the last `refresh`. None while a partition has no leader.
@@ -53,7 +54,7 @@ class KafkaClient:
         self._fresh_until = 0.0
 
     async def refresh(self, *, may_create: bool = False, is_forced: bool = False) -> None:
-        """Ask for the partitions, unless that was done a moment ago. Raises `KafkaFailed`.
+        """Ask for the partitions, unless that was done a moment ago. Raises `RemoteFailed`.
 
         With `may_create`, a broker that creates missing topics does so.
         """
@@ -68,7 +69,7 @@ class KafkaClient:
             for _, number, leader, *_ in partitions
         }
         if len(leaders) > _MAX_PARTITIONS:
-            raise KafkaFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
+            raise RemoteFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
         self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in topics}
         self.topic_ids = {topic: topic_id for code, topic, topic_id, _ in topics if topic_id and not code}
         self._fresh_until = time.monotonic() + _METADATA_SECONDS
@@ -78,7 +79,7 @@ class KafkaClient:
         return self._codes.get(topic) == UNKNOWN_TOPIC
 
     def check_topics(self, *, may_be_missing: bool = False) -> None:
-        """Raise `KafkaFailed` if a topic is missing or forbidden, or a partition has no leader."""
+        """Raise `RemoteFailed` if a topic is missing or forbidden, or a partition has no leader."""
         for topic, code in self._codes.items():
             if not (may_be_missing and code == UNKNOWN_TOPIC):
                 check_code(code, topic)
@@ -98,7 +99,7 @@ class KafkaClient:
         for server in list(self._servers):
             try:
                 return await self._connections.request(server, request)
-            except KafkaFailed as failure:
+            except RemoteFailed as failure:
                 failures.append(failure)
                 self._servers.append(self._servers.pop(0))
         raise failures[0]

@@ -9,17 +9,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import ssl
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from aiokafka import errors
 from aiokafka.conn import AIOKafkaConnection
 
-from flowplane_engine.connectors.kafka.errors import KafkaFailed
 from flowplane_engine.connectors.kafka.settings import join_address
-from flowplane_engine.outbound.addresses import UNENCRYPTED, resolve_allowed
-from flowplane_engine.support.trust import make_client_context
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.resolver import Resolver
 
 if TYPE_CHECKING:
     import weakref
@@ -71,14 +69,12 @@ class Connections:
 
     def __init__(self, settings: KafkaConnection, networks: Sequence[str]) -> None:
         self._settings = settings
-        self._networks = networks
+        self._resolver = Resolver(networks, settings.ca_certificate)
         self._open: dict[Broker, _Connection] = {}
-        # A lookup cannot be cancelled. In the loop's own threads, slow ones would keep the view from its log server.
-        self._thread = ThreadPoolExecutor(1, "kafka")
         self._tls: ssl.SSLContext | None = None
 
     async def request(self, broker: Broker, request: object) -> Any:
-        """Return the response to one of aiokafka's requests. Raises `KafkaFailed`."""
+        """Return the response to one of aiokafka's requests. Raises `RemoteFailed`."""
         try:
             with _explaining(broker):
                 if broker not in self._open or not self._open[broker].connected():
@@ -99,22 +95,16 @@ class Connections:
             connection.close()
 
     async def _connect(self, broker: Broker) -> _Connection:
-        loop = asyncio.get_running_loop()
         async with asyncio.timeout(TIMEOUT_SECONDS):
-            *others, last = await loop.run_in_executor(self._thread, self._resolve, broker)
-        if self._settings.tls and self._tls is None:
-            self._tls = await loop.run_in_executor(self._thread, make_client_context, self._settings.ca_certificate)
-        # By address, because a second lookup of the name may give another one.
+            *others, last = await self._resolver.resolve(
+                *broker, is_encrypted=self._settings.tls, subject=_name(broker)
+            )
+        if self._settings.tls:
+            self._tls = await self._resolver.load_tls()
         for address in others:
             with suppress(OSError):
                 return await self._connect_to(address, broker)
         return await self._connect_to(last, broker)
-
-    def _resolve(self, broker: Broker) -> list[str]:
-        if addresses := resolve_allowed(*broker, self._networks, is_encrypted=self._settings.tls):
-            return addresses
-        reason = "has an address that is not public." if self._settings.tls else f"not allowed. {UNENCRYPTED}"
-        raise KafkaFailed(f"{_name(broker)} is unknown, or {reason}")
 
     async def _connect_to(self, address: str, broker: Broker) -> _Connection:
         settings, (host, port) = self._settings, broker
@@ -142,10 +132,10 @@ def _name(broker: Broker) -> str:
 def _explaining(broker: Broker) -> Iterator[None]:
     try:
         yield
-    except KafkaFailed:
+    except RemoteFailed:
         raise
     except Exception as error:  # noqa: BLE001 - aiokafka raises anything when it cannot parse a response
-        raise KafkaFailed(f"{_name(broker)} {_explain(error)}") from None
+        raise RemoteFailed(f"{_name(broker)} {_explain(error)}") from None
 
 
 def _explain(error: Exception) -> str:

@@ -113,7 +113,7 @@ class Fetched:
 
 
 class Consumer(KafkaClient):
-    """Call `refresh` before the other methods. All raise `KafkaFailed`."""
+    """Call `refresh` before the other methods. All raise `RemoteFailed`."""
 
     _is_idle = False
 

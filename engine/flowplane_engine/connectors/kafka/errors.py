@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from flowplane_engine.outbound.errors import RemoteFailed
+
 UNKNOWN_TOPIC: Final = 3
 NO_LEADER: Final = 5
 # By the protocol's error codes.
@@ -16,21 +18,13 @@ _SENTENCES: Final = {
 }
 
 
-class KafkaFailed(Exception):
-    """Kafka cannot be used now. The message is for the tenant, not for a log. It has no secret and no record."""
-
-
-class BatchTooLarge(Exception):
-    """The topic has refused a whole batch because of its size."""
-
-
-def to_failure(code: int, topic: str) -> KafkaFailed:
+def to_failure(code: int, topic: str) -> RemoteFailed:
     """Return the failure for a broker's error code."""
     sentence = _SENTENCES.get(code, "Kafka answers with its error code {code} for the topic {topic}.")
-    return KafkaFailed(sentence.format(code=code, topic=topic))
+    return RemoteFailed(sentence.format(code=code, topic=topic))
 
 
 def check_code(code: int, topic: str) -> None:
-    """Raise `KafkaFailed` unless a broker's error code is 0."""
+    """Raise `RemoteFailed` unless a broker's error code is 0."""
     if code:
         raise to_failure(code, topic)

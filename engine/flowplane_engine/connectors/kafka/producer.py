@@ -13,7 +13,8 @@ from aiokafka.record.default_records import DefaultRecordBatchBuilder
 
 from flowplane_engine.connectors.kafka.client import KafkaClient
 from flowplane_engine.connectors.kafka.connections import TIMEOUT_SECONDS
-from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed, check_code
+from flowplane_engine.connectors.kafka.errors import check_code
+from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,7 +51,7 @@ class Producer(KafkaClient):
         self._unconfirmed: tuple[Partition, list[OutgoingRecord]] | None = None
 
     async def send(self, records: Sequence[OutgoingRecord]) -> None:
-        """Write one batch to each partition, and wait for all replicas. Raises `KafkaFailed` and `BatchTooLarge`.
+        """Write one batch to each partition, and wait for all replicas. Raises `RemoteFailed` and `TooLarge`.
 
         Without records, this checks that the topic can be reached. After a failure, some may have been stored. Those
         of a single partition can then be sent again, and are stored once.
@@ -63,7 +64,7 @@ class Producer(KafkaClient):
                 groups[self.find_partition(record.key)].append(record)
             for partition, group in groups.items():
                 await self._send_to(partition, group)
-        except KafkaFailed:
+        except RemoteFailed:
             self.close()
             raise
 
@@ -82,7 +83,7 @@ class Producer(KafkaClient):
         code = await self._produce(partition, _build_batch(records, *self._identity, self._sequences[partition]))
         if code in _TOO_LARGE:
             self._unconfirmed = None
-            raise BatchTooLarge
+            raise TooLarge
         if code in _OUT_OF_STEP:
             self._identity = None
         check_code(code, partition.topic)
@@ -105,7 +106,7 @@ class Producer(KafkaClient):
         match (await self._connections.request(leader, request)).topics:
             case [(_, [(_, int(code), *_)])]:
                 return code
-        raise KafkaFailed("Kafka has not confirmed the records.")
+        raise RemoteFailed("Kafka has not confirmed the records.")
 
 
 def _build_batch(records: list[OutgoingRecord], producer: int, epoch: int, sequence: int) -> bytes:

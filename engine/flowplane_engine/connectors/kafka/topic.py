@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.connectors.base.destination import ExportFailed
-from flowplane_engine.connectors.base.event_batches import Sender, TooLarge
-from flowplane_engine.connectors.kafka.errors import BatchTooLarge, KafkaFailed
+from flowplane_engine.connectors.base.event_batches import EventBatches
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Sequence
 
     from flowplane_engine.connectors.base.cloud_events import Encoded
     from flowplane_engine.connectors.kafka.settings import KafkaConnection
@@ -20,7 +17,7 @@ if TYPE_CHECKING:
 _HEADERS: Final = (("content-type", b"application/cloudevents+json; charset=utf-8"),)
 
 
-class TopicSender(Sender):
+class Topic(EventBatches):
     """Each batch goes to one partition, so Kafka stores all of it or nothing."""
 
     def __init__(self, source: str, settings: KafkaConnection, topic: str, networks: Sequence[str]) -> None:
@@ -29,8 +26,7 @@ class TopicSender(Sender):
 
     async def prepare(self) -> bool:
         """Find the topic's partitions. Wrong settings so show before the first event."""
-        with _explaining():
-            await self._producer.send([])
+        await self._producer.send([])
         return False
 
     async def close(self) -> None:
@@ -44,19 +40,8 @@ class TopicSender(Sender):
         return groups.values()
 
     async def _send_batch(self, batch: list[Encoded]) -> None:
-        with _explaining():
-            await self._producer.send([OutgoingRecord(_find_key(it), it.content, _HEADERS) for it in batch])
+        await self._producer.send([OutgoingRecord(_find_key(it), it.content, _HEADERS) for it in batch])
 
 
 def _find_key(event: Encoded) -> bytes:
     return str(event.transition.members["instance_key"]).encode()
-
-
-@contextmanager
-def _explaining() -> Iterator[None]:
-    try:
-        yield
-    except BatchTooLarge:
-        raise TooLarge from None
-    except KafkaFailed as error:
-        raise ExportFailed(str(error)) from None

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from flowplane_engine.connectors.base.destination import ExportFailed
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.sender import HttpsClient, NoResponse
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.rules import HttpRules, Outcome
+from flowplane_engine.outbound.sender import Sender
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -18,8 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.connectors.search.settings import SearchDestination
 
 _Answer = TypeVar("_Answer")
-_TIMEOUT_SECONDS: Final = 60.0
-_MAX_RESPONSE_BYTES: Final = 4 * 1024 * 1024
+_RULES: Final = HttpRules("search server", timeout_seconds=60, max_response_bytes=4 * 1024 * 1024)
 NOT_UNDERSTOOD: Final = "The response is not that of OpenSearch or Elasticsearch. Check the URL."
 _ADVICE: Final[dict[int, str]] = {
     HTTPStatus.UNAUTHORIZED: " It does not accept the credentials.",
@@ -64,14 +64,14 @@ class _Changed(msgspec.Struct):
     failures: list[msgspec.Raw]
 
 
-def refuse(status: int, text: str) -> ExportFailed:
+def refuse(status: int, text: str) -> RemoteFailed:
     """Return the error for a status, with the first error type in this text."""
     kind = f" ({found[0]})" if (found := _ERROR_TYPE.search(text)) else ""
-    return ExportFailed(f"The search server responded with {status}{kind}.{_ADVICE.get(status, '')}")
+    return RemoteFailed(f"The search server responded with {status}{kind}.{_ADVICE.get(status, '')}")
 
 
 class SearchClient:
-    """All methods raise `ExportFailed`.
+    """All methods raise `RemoteFailed`.
 
     Attributes:
         indices: the pattern that matches the export's indices.
@@ -81,7 +81,7 @@ class SearchClient:
         self.indices = f"{settings.index_prefix}.*"
         self._target = parse_url(settings.url)
         self._authorization = settings.authorization
-        self._https = HttpsClient(networks, "search server", _TIMEOUT_SECONDS, authority=settings.ca_certificate)
+        self._sender = Sender(_RULES, networks, settings.ca_certificate)
 
     async def request(
         self, route: str, answer: type[_Answer], body: object = None, *, if_missing: _Answer | None = None
@@ -92,18 +92,15 @@ class SearchClient:
         kind = "application/x-ndjson" if isinstance(body, bytes) else "application/json"
         content = body if isinstance(body, bytes) else b"" if body is None else msgspec.json.encode(body)
         headers = {"authorization": self._authorization, "content-type": kind, "accept": "application/json"}
-        try:
-            status, response = await self._https.request(method, target, headers, content, _MAX_RESPONSE_BYTES)
-        except NoResponse as error:
-            raise ExportFailed(str(error)) from None
+        status, _, response = await self._sender.send(target, headers, content, method)
         if status == HTTPStatus.NOT_FOUND and if_missing is not None:
             return if_missing
-        if status >= HTTPStatus.MULTIPLE_CHOICES:
+        if _RULES.classify(status) is not Outcome.ACCEPTED:
             raise refuse(status, response[:200].decode(errors="replace"))
         try:
             return msgspec.json.decode(response, type=answer)
         except (msgspec.MsgspecError, UnicodeError, RecursionError):
-            raise ExportFailed(NOT_UNDERSTOOD) from None
+            raise RemoteFailed(NOT_UNDERSTOOD) from None
 
     async def search(self, query: object, fields: Sequence[str], limit: int, **options: Any) -> list[Hit]:
         """Return the documents that match, with these text fields."""
@@ -119,7 +116,7 @@ class SearchClient:
         """Update or delete the documents that match."""
         route = f"POST {self.indices}/_{verb}_by_query?refresh=true&conflicts=proceed"
         if (await self.request(route, _Changed, {"query": query, **options})).failures:
-            raise ExportFailed(f"The search server could not {verb} some documents.")
+            raise RemoteFailed(f"The search server could not {verb} some documents.")
 
     async def _search(self, body: object) -> _Found:
         return await self.request(f"POST {self.indices}/_search?allow_partial_search_results=false", _Found, body)

@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 
 from flowplane_engine.connectors.base.export import Export
-from flowplane_engine.connectors.search.settings import SearchDestination
-from flowplane_engine.exports import schemas
+from flowplane_engine.connectors.search.settings import SearchDestination, ShownDestination
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
@@ -33,9 +32,9 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
         check_url(destination.url, networks)
         return replace(self, destination=destination)
 
-    def describe(self) -> schemas.ExportSettings:
+    def describe_destination(self) -> ShownDestination:
         """Leave the credentials out."""
-        return {"destination": self.destination.describe()}
+        return self.destination.describe()
 
     def connect(self, view: Dependencies) -> tuple[Feed[Record], Destination[Record]]:
         """Send rows to the server."""

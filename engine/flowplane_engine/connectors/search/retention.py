@@ -52,7 +52,7 @@ class SearchRetention:
         self._follower = follower
 
     async def apply(self) -> AsyncIterator[None]:
-        """Yield after each few requests. Raises `ExportFailed`."""
+        """Yield after each few requests. Raises `RemoteFailed`."""
         for steps in (self._end_forgotten(), self._delete_old(), self._make_room(), self._delete_empty_indices()):
             async for _ in steps:
                 yield

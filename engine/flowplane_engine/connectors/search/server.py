@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.connectors.base.destination import Destination
 from flowplane_engine.connectors.search.client import NOT_UNDERSTOOD, SearchClient, refuse
 from flowplane_engine.connectors.search.documents import encode_document, make_template, name_document, name_instance
 from flowplane_engine.connectors.search.retention import SearchRetention
 from flowplane_engine.feeds.rows.records import Record
+from flowplane_engine.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
     import sqlite3
@@ -77,7 +78,7 @@ class SearchServer(Destination[Record]):
         found = (await client.request(f"GET {path}", _Templates, if_missing=_Templates([]))).index_templates
         # Two clusters would overwrite and delete each other's documents.
         if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
-            raise ExportFailed(_TAKEN)
+            raise RemoteFailed(_TAKEN)
         self._was_missing |= not found
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
@@ -91,7 +92,7 @@ class SearchServer(Destination[Record]):
         body = b"".join(self._encode(record, earlier) for record in records)
         outcomes = [item.index for item in (await self._client.request(_BULK, _Bulk, body)).items]
         if len(outcomes) != len(records):
-            raise ExportFailed(NOT_UNDERSTOOD)
+            raise RemoteFailed(NOT_UNDERSTOOD)
         failures = [(it.status, it.error.get("type", "")) for it in outcomes if it.status > HTTPStatus.CREATED]
         for status, kind in failures:
             if kind not in _REJECTIONS:

@@ -4,18 +4,26 @@ from __future__ import annotations
 
 import base64
 import re
-from typing import Annotated, Final
+from typing import Annotated, Final, TypedDict
 
 import msgspec
 
+from flowplane_engine.connectors.base.export import Origin
 from flowplane_engine.contract.types import about
-from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 # Without a dot, which ends it. So no prefix's pattern matches the indices of another.
 _PREFIX: Final = re.compile("[a-z0-9][a-z0-9_-]{0,99}")
+
+
+class ShownDestination(TypedDict):
+    """What responses have of the destination."""
+
+    origin: Origin
+    authentication: Annotated[str, about("Only for search.")]
+    index_prefix: Annotated[str, about("Only for search.")]
 
 
 class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -38,7 +46,7 @@ class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         """The value of the header Authorization."""
         return f"ApiKey {self.api_key}" if self.api_key else f"Basic {_encode(f'{self.username}:{self.password}')}"
 
-    def describe(self) -> schemas.Destination:
+    def describe(self) -> ShownDestination:
         """Return what may be shown."""
         return {
             "origin": parse_url(self.url).origin,

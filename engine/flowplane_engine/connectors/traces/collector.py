@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import time
-from asyncio import sleep
-from contextlib import suppress
-from email.utils import parsedate_to_datetime
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.connectors.base.destination import Destination, ExportFailed
+from flowplane_engine.connectors.base.destination import Destination
 from flowplane_engine.connectors.traces import otlp, zipkin
 from flowplane_engine.connectors.traces.spans import Span
 from flowplane_engine.outbound.addresses import parse_url
-from flowplane_engine.outbound.sender import HttpsClient, NoResponse
+from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.rules import HttpRules, Outcome
+from flowplane_engine.outbound.sender import Sender
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,11 +18,8 @@ if TYPE_CHECKING:
     from flowplane_engine.connectors.traces.settings import TracesDestination
 
 _FORMATS: Final = {"otlp": otlp, "zipkin": zipkin}
-_TIMEOUT_SECONDS: Final = 30.0
-_MAX_RESPONSE_BYTES: Final = 64 * 1024
-_MAX_PAUSE_SECONDS: Final = 600.0
-_RETRIED: Final = frozenset(
-    {HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT}
+_RULES: Final = HttpRules(
+    "collector", max_response_bytes=64 * 1024, deferring=(429, 502, 503, 504), obeys_retry_after=True
 )
 
 
@@ -37,34 +31,20 @@ class Collector(Destination[Span]):
         self._service_name = settings.service_name
         self._target = parse_url(settings.url, allows_http=True)
         self._headers = {**settings.headers, "content-type": self._format.CONTENT_TYPE}
-        self._client = HttpsClient(networks, "collector", _TIMEOUT_SECONDS, authority=settings.ca_certificate)
-        self._paused_until = 0.0
+        self._sender = Sender(_RULES, networks, settings.ca_certificate)
 
     async def send(self, records: Sequence[Span]) -> int:
-        """Wait first as long as the last response has asked for."""
-        await sleep(self._paused_until - time.monotonic())
+        """Send the spans, and return how many were rejected."""
         body = self._format.encode(records, self._service_name)
-        try:
-            response = await self._client.exchange("POST", self._target, self._headers, body, _MAX_RESPONSE_BYTES)
-        except NoResponse as error:
-            raise ExportFailed(str(error)) from None
+        response = await self._sender.send(self._target, self._headers, body)
+        outcome = _RULES.classify(response.status)
         answered = f"The collector answered with status {response.status}"
-        if response.status < HTTPStatus.MULTIPLE_CHOICES:
+        if outcome is Outcome.ACCEPTED:
             self.rejection = "The collector rejected some spans. They were left out, and its own log may say why."
             return min(max(int(self._format.count_rejected(response.body)), 0), len(records))
-        if response.status < HTTPStatus.BAD_REQUEST:
-            raise ExportFailed(f"{answered}, a redirect. Create the export with the address that it leads to.")
-        if response.status in _RETRIED:
-            self._paused_until = time.monotonic() + _read_pause(response.headers.get(b"retry-after", b""))
-            raise ExportFailed(f"{answered}. The spans will be sent again.")
+        if outcome is Outcome.REDIRECTED:
+            raise RemoteFailed(f"{answered}, a redirect. Create the export with the address that it leads to.")
+        if outcome is Outcome.DEFERRED:
+            raise RemoteFailed(f"{answered}. The spans will be sent again.")
         self.rejection = f"{answered}, so these spans were left out. Check the export’s URL, format and headers."
         return len(records)
-
-
-def _read_pause(retry_after: bytes) -> float:
-    """Return the seconds that a header Retry-After asks for, by a number or a date."""
-    seconds = 0.0
-    with suppress(ValueError, OverflowError):
-        text = retry_after.decode()
-        seconds = float(text) if text.isdigit() else parsedate_to_datetime(text).timestamp() - time.time()
-    return min(max(seconds, 0), _MAX_PAUSE_SECONDS)

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, ClassVar
+from typing import TYPE_CHECKING, Annotated, ClassVar, TypedDict
 
 from msgspec.structs import replace
 
 from flowplane_engine.connectors.base.export import Export
-from flowplane_engine.connectors.traces.settings import TracesDestination
+from flowplane_engine.connectors.traces.settings import ShownDestination, TracesDestination
 from flowplane_engine.contract.protocol import Tracing
 from flowplane_engine.contract.types import about
 from flowplane_engine.core.tracing import Tracer
-from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
@@ -21,6 +20,10 @@ if TYPE_CHECKING:
     from flowplane_engine.connectors.base.export import Dependencies
     from flowplane_engine.connectors.traces.spans import Span
     from flowplane_engine.feeds.journal import Feed
+
+
+class _Options(TypedDict):
+    sampling: Annotated[float, about("Only for traces.")]
 
 
 class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
@@ -45,9 +48,13 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
         check_url(destination.url, networks, allows_http=True)
         return replace(self, destination=destination)
 
-    def describe(self) -> schemas.ExportSettings:
-        """Leave the headers out."""
-        return {"destination": self.destination.describe(), "sampling": self.sampling}
+    def describe_destination(self) -> ShownDestination:
+        """Leave the credentials out."""
+        return self.destination.describe()
+
+    def describe_options(self) -> _Options:
+        """Return what it sends."""
+        return {"sampling": self.sampling}
 
     def connect(self, view: Dependencies) -> tuple[Feed[Span], Destination[Span]]:
         """Send spans to the collector."""

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
-import re
-from typing import Annotated, Final
+from typing import Annotated, Final, TypedDict
 from urllib.parse import urlsplit
 
 import msgspec
 
+from flowplane_engine.connectors.base.export import Origin
 from flowplane_engine.contract.types import about
-from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
+from flowplane_engine.outbound.rules import clean_header
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
 _DEFAULT_SERVICE: Final = "flowplane-engine"
-_HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
-_OWN_HEADERS: Final = re.compile("host|connection|content-.*|transfer-encoding|te|upgrade|expect")
+
+
+class ShownDestination(TypedDict):
+    """What responses have of the destination."""
+
+    origin: Origin
+    format: Annotated[str, about("Only for traces.")]
+    service_name: Annotated[str, about("Only for traces.")]
 
 
 class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -38,7 +44,7 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     def __repr__(self) -> str:
         return "TracesDestination()"
 
-    def describe(self) -> schemas.Destination:
+    def describe(self) -> ShownDestination:
         """Return what may be shown."""
         origin = parse_url(self.url, allows_http=True).origin
         return {"origin": origin, "format": self.format, "service_name": self.service_name}
@@ -51,7 +57,7 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         return TracesDestination(
             url=_complete_url(self.url.strip(), _DEFAULT_PATHS[span_format]),
             format=span_format,
-            headers=dict(_clean_header(name, value) for name, value in self.headers.items()),
+            headers=dict(clean_header(name, value) for name, value in self.headers.items()),
             ca_certificate=clean_certificate(self.ca_certificate),
             service_name=self.service_name.strip() or _DEFAULT_SERVICE,
         )
@@ -61,12 +67,3 @@ def _complete_url(url: str, default_path: str) -> str:
     parse_url(url, allows_http=True)
     parts = urlsplit(url)
     return url if parts.path.strip("/") else parts._replace(path=default_path).geturl()
-
-
-def _clean_header(name: str, value: str) -> tuple[str, str]:
-    name, value = name.strip().removesuffix(":").lower(), value.strip()
-    if not _HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
-        raise ValueError("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
-    if _OWN_HEADERS.fullmatch(name):
-        raise ValueError("The export sets the headers about the connection and the content itself. Leave them out.")
-    return name, value

@@ -9,20 +9,16 @@ import signal
 import time
 from dataclasses import dataclass
 from importlib.util import find_spec
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.protocol import MODELS_FOLDER
 from flowplane_engine.monitors.comparison.job import Job, Outcome
-from flowplane_engine.settings.entry_file import EntryFile
 from flowplane_engine.support.children import exit_with_parent, python_command
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.monitors.comparison.job import Cases
-    from flowplane_engine.stalls.stall import Stall
+    from flowplane_engine.settings.store import SettingsStore
 
 logger = logging.getLogger(__name__)
 
@@ -65,31 +61,20 @@ def is_installed() -> bool:
 class Comparisons:
     """Results are kept only in memory, because asking computes them again."""
 
-    def __init__(self, settings: ViewSettings) -> None:
-        self._folder = Path(settings.data) / MODELS_FOLDER
+    def __init__(self, store: SettingsStore) -> None:
+        self._store = store
         self._known: dict[str, Comparison] = {}
-        self._stalls: dict[str, list[Stall]] = {}
         self._one_at_a_time = asyncio.Lock()
 
     def find(self, monitor_id: str) -> Comparison | None:
         """Return a monitor's comparison, if it has a model."""
-        if monitor_id not in self._known:
-            file = self._open(monitor_id)
-            self._stalls[monitor_id] = file.find_stalls()
-            for model in file.entries:
-                self._known[monitor_id] = Comparison(model)
+        if monitor_id not in self._known and (model := self._store.read_model(monitor_id, StoredModel)):
+            self._known[monitor_id] = Comparison(model)
         return self._known.get(monitor_id)
-
-    def find_stalls(self) -> list[Stall]:
-        """Return a stall for each model that was asked for and cannot be read."""
-        return [stall for stalls in self._stalls.values() for stall in stalls]
 
     def put(self, monitor_id: str, model: StoredModel | None) -> None:
         """Replace or remove a monitor's model. Raises `OSError`."""
-        if model or self._folder.exists():
-            self._folder.mkdir(mode=0o700, exist_ok=True)
-            self._open(monitor_id).write([model] if model else [], keeps_unread=False)
-        self._stalls.pop(monitor_id, None)
+        self._store.write_model(monitor_id, StoredModel, model)
         if (earlier := self._known.pop(monitor_id, None)) and earlier.task:
             earlier.task.cancel()
 
@@ -112,10 +97,6 @@ class Comparisons:
         )
         # A process that was killed may have been so by chance, so the same cases are tried again.
         comparison.digest = digest if outcome else b""
-
-    def _open(self, monitor_id: str) -> EntryFile[StoredModel]:
-        # The file's name is the monitor's id, which no log may have.
-        return EntryFile(self._folder / f"{monitor_id}.json", StoredModel, logged_as="model")
 
 
 async def _run_process(job: Job) -> Outcome | None:

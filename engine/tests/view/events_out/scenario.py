@@ -45,7 +45,7 @@ class EventsScenario(ViewScenario):
         return next(it for it in self.ask("exports")["items"] if it["id"] == export["id"])
 
     def export(self, export):
-        """Work until nothing is left, and return the export's description. Raises `ExportFailed`."""
+        """Work until nothing is left, and return the export's description. Raises `RemoteFailed`."""
         exporter = self.view.exports.exporters[export["id"]]
 
         async def work():
@@ -62,7 +62,7 @@ class EventsScenario(ViewScenario):
     def restart(self, **settings):
         view = self.view
         view.settings = replace(view.settings, **settings)
-        view.exports = Exports(self.database, view.follower, view.settings)
+        view.exports = Exports(self.database, view.follower, view.settings, view.store)
 
     def rebuild(self, *, from_snapshot=False, **settings):
         """The journal is there while the view reads, as after a rebuild that takes some time."""

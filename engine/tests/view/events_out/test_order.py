@@ -4,10 +4,10 @@ import json
 from random import Random
 
 import pytest
-from flowplane_engine.connectors.base.destination import ExportFailed
-from flowplane_engine.connectors.base.event_batches import Sender
+from flowplane_engine.connectors.base.event_batches import EventBatches
 from flowplane_engine.connectors.events.export import EventsExport
 from flowplane_engine.feeds.transitions import feed
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection.projection import Projection
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
@@ -17,7 +17,7 @@ from tests.view.events_out.scenario import EventsScenario, drop_repeats, group_i
 SEEDS = seeds(25)
 
 
-class Collector(Sender):
+class Collector(EventBatches):
     """Takes the place of thousands of requests."""
 
     def __init__(self, source, play):
@@ -26,7 +26,7 @@ class Collector(Sender):
 
     async def _send_batch(self, batch):
         if self.play.random.random() < self.play.failures:
-            raise ExportFailed("away")
+            raise RemoteFailed("away")
         self.play.events += [json.loads(it.content) for it in batch]
 
 
@@ -38,7 +38,7 @@ class Play:
         self.scenario = EventsScenario(folder, CALLED, RandomModel(random, ALL_RULES).draw(random.randint(1, 3)))
         self.events, self.failures = [], 0
 
-        monkeypatch.setattr(EventsExport, "_make_sender", lambda _, source, __: Collector(source, self))
+        monkeypatch.setattr(EventsExport, "_make_destination", lambda _, source, __: Collector(source, self))
         monkeypatch.setattr(feed, "PAGE_NOTES", 5)
 
     def add_export(self, **members):
@@ -55,7 +55,7 @@ class Play:
         self.failures = failures
         try:
             self.scenario.export(self.export)
-        except ExportFailed:
+        except RemoteFailed:
             assert failures
 
 

@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from contextlib import closing
+from importlib.util import find_spec
 
 import pytest
 from flowplane_engine.projection.database import open_database
@@ -64,4 +65,6 @@ def test_a_file_of_the_previous_release_keeps_its_history(tmp_path):
 def test_a_view_without_an_export_of_events_does_not_load_one():
     script = "import sys, flowplane_engine.view.process; print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", script], text=True).split()
-    assert not [name for name in modules if name.endswith(("aiokafka", "events.sender", "exports.transitions"))]
+    for name in ("aiokafka", "flowplane_engine.connectors.base.event_batches", "flowplane_engine.feeds.transitions"):
+        assert find_spec(name)
+        assert name not in modules

@@ -5,9 +5,8 @@ import json
 import pytest
 from cloudevents.core.bindings.kafka import KafkaMessage, from_kafka
 from cloudevents.core.formats.json import JSONFormat
-from flowplane_engine.connectors.base.destination import ExportFailed
-from flowplane_engine.connectors.kafka.errors import KafkaFailed
 from flowplane_engine.connectors.kafka.producer import Producer
+from flowplane_engine.outbound.errors import RemoteFailed
 from tests.view.events_out.scenario import group_ids
 
 
@@ -26,7 +25,7 @@ def test_each_instance_is_in_one_partition_and_a_lost_acknowledgement_repeats_no
     async def lose_the_second_answer(*arguments):
         code = await produce(*arguments)
         if answers and not answers.pop(0):
-            raise KafkaFailed("The answer was lost.")
+            raise RemoteFailed("The answer was lost.")
         return code
 
     monkeypatch.setattr(Producer, "_produce", lose_the_second_answer)
@@ -34,7 +33,7 @@ def test_each_instance_is_in_one_partition_and_a_lost_acknowledgement_repeats_no
     scenario.export(export)
     for _ in range(9):
         scenario.finish()
-    with pytest.raises(ExportFailed, match="was lost"):
+    with pytest.raises(RemoteFailed, match="was lost"):
         scenario.export(export)
     assert (scenario.describe(export)["sent_count"], scenario.describe(export)["pending_count"]) == (0, 72)
     scenario.finish()
@@ -62,12 +61,12 @@ def test_a_topic_that_takes_nothing_loses_nothing(scenario, kafka):
     export = create(scenario, kafka, kafka.create_topic(1, {"max.message.bytes": "100"}))
     scenario.export(export)
     scenario.finish()
-    with pytest.raises(ExportFailed, match="Raise its limit"):
+    with pytest.raises(RemoteFailed, match="Raise its limit"):
         scenario.export(export)
     assert scenario.describe(export)["pending_count"] == 8
 
 
 def test_a_wrong_address_shows_before_the_first_event(scenario, kafka):
     export = scenario.create({"kafka": {"bootstrap_servers": kafka.address}, "topic": "orders"})
-    with pytest.raises(ExportFailed, match="expects TLS or SASL"):
+    with pytest.raises(RemoteFailed, match="expects TLS or SASL"):
         scenario.export(export)

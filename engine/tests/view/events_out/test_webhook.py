@@ -4,9 +4,9 @@ import json
 import socket
 
 import pytest
-from flowplane_engine.connectors.base import event_batches as sender
-from flowplane_engine.connectors.base.destination import ExportFailed
+from flowplane_engine.connectors.base import event_batches
 from flowplane_engine.exports import exporter
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection import retention
 from tests.view.events_out.scenario import drop_repeats, group_ids, parse
 from tests.view.receiver import Receiver
@@ -90,12 +90,12 @@ def test_each_export_has_its_own_filters_and_beginning(scenario, receiver):
 
 
 def test_a_retry_goes_on_with_the_refused_batch_under_its_id(scenario, receiver, monkeypatch):
-    monkeypatch.setattr(sender, "BATCH_BYTES", 1500)
+    monkeypatch.setattr(event_batches, "BATCH_BYTES", 1500)
     hook = Hook(scenario, receiver)
     scenario.finish()
     receiver.statuses["/events"] = [204, 400, 302]
     for sentence in ("responded with 400", "Redirects are not followed"):
-        with pytest.raises(ExportFailed, match=sentence):
+        with pytest.raises(RemoteFailed, match=sentence):
             hook.send()
     assert scenario.describe(hook.export)["state"] == "failing"
     scenario.export(hook.export)
@@ -181,8 +181,8 @@ def test_http_reaches_only_the_networks_of_the_operator(scenario):
         closed.bind(("127.0.0.1", 0))
         export = scenario.create({"url": f"http://127.0.0.1:{closed.getsockname()[1]}/"})
         scenario.start()
-        with pytest.raises(ExportFailed, match="accepts no connection"):
+        with pytest.raises(RemoteFailed, match="accepts no connection"):
             scenario.export(export)
         scenario.restart(networks=())
-        with pytest.raises(ExportFailed, match="Without TLS"):
+        with pytest.raises(RemoteFailed, match="Without TLS"):
             scenario.export(export)

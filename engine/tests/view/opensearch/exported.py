@@ -52,7 +52,7 @@ class ExportScenario(ViewScenario):
         return export
 
     def export(self):
-        """Work until nothing is left, and return the export's description. Raises `ExportFailed`."""
+        """Work until nothing is left, and return the export's description. Raises `RemoteFailed`."""
         (exporter,) = self.view.exports.exporters.values()
 
         async def work():
@@ -67,7 +67,7 @@ class ExportScenario(ViewScenario):
         """Start the exports again, which also makes them clean up."""
         view = self.view
         view.settings = replace(view.settings, **settings)
-        view.exports = Exports(self.database, view.follower, view.settings)
+        view.exports = Exports(self.database, view.follower, view.settings, view.store)
 
     def rebuild_from_snapshot(self, **settings):
         clear_tables(self.database)

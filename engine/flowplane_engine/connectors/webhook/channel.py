@@ -1,0 +1,25 @@
+"""Alerts as JSON, signed as Standard Webhooks defines."""
+
+from typing import ClassVar
+
+import msgspec
+
+from flowplane_engine.connectors.base.channel import Channel
+from flowplane_engine.outbound.signatures import sign
+from flowplane_engine.stalls.schemas import Alert
+from flowplane_engine.support.times import to_datetime
+
+
+class Webhook(Channel, frozen=True, kw_only=True):
+    """A receiver that the tenant has written."""
+
+    kind: ClassVar[str] = "webhook"
+
+    def encode(self, message_type: str, time: int, alert: Alert | None) -> bytes:
+        """Include the whole alert."""
+        data = {"webhook": {"id": self.id, "name": self.name}, "alert": alert}
+        return msgspec.json.encode({"type": message_type, "timestamp": to_datetime(time), "data": data})
+
+    def make_headers(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
+        """Sign the message."""
+        return sign(self.secret, message_id, seconds, body)

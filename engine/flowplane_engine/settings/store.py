@@ -1,0 +1,102 @@
+"""Reads and writes all settings. No other package knows that they are in files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import msgspec
+
+from flowplane_engine.contract.protocol import MODELS_FOLDER, Section
+from flowplane_engine.settings.damaged_files import find_damaged_files
+from flowplane_engine.settings.entry_file import EntryFile
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from flowplane_engine.stalls.stall import Stall
+
+_Entry = TypeVar("_Entry", bound=msgspec.Struct)
+_read_id: Final = attrgetter("id")
+# An earlier release takes a kind that it does not know for damage, so each later kind has a file of its own.
+_FIRST_KINDS: Final = {Section.WEBHOOKS: "webhook", Section.EXPORTS: "search"}
+
+
+class Entries(Mapping[str, _Entry]):
+    """The settings of one section, by their ids. A change that raises `OSError` leaves them as they were."""
+
+    def __init__(self, files: dict[type[_Entry], EntryFile[_Entry]]) -> None:
+        self._files = files
+        self._entries: dict[str, _Entry] = {_read_id(it): it for file in files.values() for it in file.entries}
+
+    def __getitem__(self, entry_id: str) -> _Entry:
+        return self._entries[entry_id]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._entries)
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def is_complete(self, kind: type[_Entry] | None = None) -> bool:
+        """Return whether no entry, or none of this kind, is missing. Otherwise data without an owner has to stay."""
+        return all(file.is_complete for it, file in self._files.items() if kind in (None, it))
+
+    def put(self, entry: _Entry) -> None:
+        """Add an entry, or replace that of the same id and kind."""
+        self._write(type(entry), {**self._entries, _read_id(entry): entry})
+
+    def delete(self, entry_id: str) -> None:
+        """Delete an entry if it exists."""
+        if entry_id in self:
+            self._write(type(self[entry_id]), {key: it for key, it in self.items() if key != entry_id})
+
+    def _write(self, kind: type[_Entry], entries: dict[str, _Entry]) -> None:
+        self._files[kind].write([it for it in entries.values() if type(it) is kind])
+        self._entries = entries
+
+
+class SettingsStore:
+    """A section is read once, as a whole. Models are large, so each is read when it is needed."""
+
+    def __init__(self, data: Path) -> None:
+        self._data = data
+        self._files: dict[Section, list[EntryFile[Any]]] = {}
+        self._model_stalls: dict[str, list[Stall]] = {}
+
+    def open(self, section: Section, kinds: type[_Entry] | Mapping[str, type[_Entry]]) -> Entries[_Entry]:
+        """Read a section whose entries have one class, or one for each kind."""
+        first = _FIRST_KINDS.get(section, "")
+        files = {
+            kind: EntryFile(self._data / (f"{section}.json" if name == first else f"{section}-{name}.json"), kind)
+            for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items()
+        }
+        self._files[section] = list(files.values())
+        return Entries(files)
+
+    def read_model(self, monitor_id: str, kind: type[_Entry]) -> _Entry | None:
+        """Return a monitor's model, if it has a readable one."""
+        file = self._open_model(monitor_id, kind)
+        self._model_stalls[monitor_id] = file.find_stalls()
+        return next(iter(file.entries), None)
+
+    def write_model(self, monitor_id: str, kind: type[_Entry], model: _Entry | None) -> None:
+        """Replace or remove a monitor's model. Raises `OSError`."""
+        folder = self._data / MODELS_FOLDER
+        if model is not None or folder.exists():
+            folder.mkdir(mode=0o700, exist_ok=True)
+            self._open_model(monitor_id, kind).write([] if model is None else [model], keeps_unread=False)
+        self._model_stalls.pop(monitor_id, None)
+
+    def find_stalls(self) -> list[Stall]:
+        """Return a stall for each file that was set aside, or has something that cannot be read."""
+        return [
+            *find_damaged_files(self._data),
+            *(stall for files in self._files.values() for file in files for stall in file.find_stalls()),
+            *(stall for stalls in self._model_stalls.values() for stall in stalls),
+        ]
+
+    def _open_model(self, monitor_id: str, kind: type[_Entry]) -> EntryFile[_Entry]:
+        # The file's name is the monitor's id, which no log may have.
+        return EntryFile(self._data / MODELS_FOLDER / f"{monitor_id}.json", kind, logged_as="model")
