@@ -26,14 +26,14 @@ class Removal(Input, kw_only=True):
     """Removes all that is there now, or what a dry run has counted."""
 
     dry_run: Annotated[bool, about("If true, only count what would go, and name some of it.", in_query=True)] = False
-    preview_id: Annotated[str, about("From a dry run.")] | UnsetType = UNSET
+    preview_id: Annotated[str, about("From a dry run.", maxLength=1000)] | UnsetType = UNSET
 
 
 class MessageDeletion(Removal, kw_only=True):
     """Which buffered messages go. A space is part of a name."""
 
-    name: Annotated[str, msgspec.Meta(min_length=1), about(exact=True)]
-    correlation_key: Annotated[str, about(exact=True, blank=True)] | UnsetType = UNSET
+    name: Annotated[str, msgspec.Meta(min_length=1), about(exact=True, maxLength=5000)]
+    correlation_key: Annotated[str, about(exact=True, blank=True, maxLength=5000)] | UnsetType = UNSET
 
 
 class Limits(TypedDict):

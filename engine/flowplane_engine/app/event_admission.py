@@ -25,8 +25,8 @@ _TOO_MANY: Final = Response(
 class EventAdmission:
     """Counts the requests with events that the view has not answered yet."""
 
-    def __init__(self, ask_view: Callable[[ClientRequest], Awaitable[Response]]) -> None:
-        self._ask_view = ask_view
+    def __init__(self, call_view: Callable[[ClientRequest], Awaitable[Response]]) -> None:
+        self._call_view = call_view
         self._requests = 0
         self._bytes = 0
 
@@ -38,7 +38,7 @@ class EventAdmission:
         self._requests += 1
         self._bytes += size
         try:
-            return await self._ask_view(call)
+            return await self._call_view(call)
         finally:
             self._requests -= 1
             self._bytes -= size

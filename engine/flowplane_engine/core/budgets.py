@@ -29,10 +29,10 @@ _LARGE_BYTES = 4 * MEGABYTE
 _SHARE_OF_SEVERAL = 0.75
 # A process is to blame for tight memory only if its own large trees take this share of the budget.
 _BLAMED_SHARE = 0.25
-# A tree of such a process may still grow by this much, so that a sound one can finish.
-_SLACK_BYTES = MEGABYTE // 4
+# Its model may still add this much to a tree after each command of a client, so that sound work goes on.
+_SLACK_BYTES = MEGABYTE
 _COPIES = "Look for large variables that are copied to each item or called process."
-_RENEWAL = "Cancel it, or resolve this incident to allow as much again."
+_RENEWAL = "Cancel it, or resolve this incident to allow as much again, if the node has room."
 _MORE_ROOM = "Cancel them. Or resize the cluster or raise its limit for an instance, and then resolve this incident."
 
 
@@ -55,6 +55,7 @@ class Budgets:
         # By the keys of trees: their own budgets, and their sizes at which the shared one is checked next.
         self._allowed_bytes: dict[int, int] = {}
         self._check_at: dict[int, int] = {}
+        self._stopped_at_shared_budget: set[int] = set()
         self._state = state
         self._raise_incident = raise_incident
         self.read_limits()
@@ -72,29 +73,33 @@ class Budgets:
         large = (it for it in state.instances.values() if it.tree_size > budget // 2 and it.key not in state.stopped)
         self._allowed_bytes = {it.key: it.tree_size + budget for it in large}
 
-    def begin_run(self) -> int:
+    def begin_run(self, *, is_due: bool) -> int:
         """Begin a run of steps. Return the size beyond which a tree must ask `holds` before each step."""
         self.just_stopped.clear()
-        if self.room.is_tight:
-            return _SLACK_BYTES
-        self._check_at.clear()
-        return self.instance_bytes
+        if not (is_due and self.room.is_tight):
+            self._check_at.clear()
+        return _SLACK_BYTES if self.room.is_tight else self.instance_bytes
 
     def holds(self, instance: ElementInstance, growth: int = 0) -> bool:
         """Return whether an instance must wait. Stop its tree if that would be too large with these bytes."""
         root = instance.root
         size, allowed = root.tree_size + growth, max(self._allowed_bytes.get(root.key, 0), self.instance_bytes)
         if root.key in self._state.stopped:
-            return root.key in self.just_stopped or size > _TOLERANCE * self._check_at.get(root.key, allowed)
+            return (
+                root.key in self.just_stopped or size > _TOLERANCE * allowed or self._exceeds_shared_budget(root, size)
+            )
         if size > allowed:
             self.stop(instance, f"needs more than {allowed // MEGABYTE:,} MB of memory", _COPIES)
-        elif self.room.is_tight and size > _SLACK_BYTES and self._exceeds_shared_budget(root, size):
+        elif self._exceeds_shared_budget(root, size):
+            self._stopped_at_shared_budget.add(root.key)
             self.stop(
                 instance, "cannot grow, because large instances of it nearly fill the memory", _COPIES, _MORE_ROOM
             )
         return root.key in self.just_stopped
 
     def _exceeds_shared_budget(self, root: ElementInstance, size: int) -> bool:
+        if not self.room.is_tight or size <= _SLACK_BYTES:
+            return False
         if size <= self._check_at.setdefault(root.key, root.tree_size + _SLACK_BYTES):
             return False
         states = self._state, *self.room.list_others()
@@ -107,12 +112,14 @@ class Budgets:
         self._check_at[root.key] = size + _LARGE_BYTES // 2
         return False
 
-    def check_start(self, process_id: str) -> None:
-        """Raise `CommandRejected` while memory is tight and this process's stopped trees take much of it."""
-        if not self.room.is_tight:
+    def check_start(self, *process_ids: str) -> None:
+        """Raise `CommandRejected` while memory is tight, if the stopped trees of each of these take much of it."""
+        if not (self.room.is_tight and process_ids):
             return
-        stopped = (state.instances[key] for state in (self._state, *self.room.list_others()) for key in state.stopped)
-        size = sum(it.tree_size for it in stopped if it.element.id == process_id)
+        stopped = [state.instances[key] for state in (self._state, *self.room.list_others()) for key in state.stopped]
+        size, process_id = min(
+            (sum(it.tree_size for it in stopped if it.element.id == id_), id_) for id_ in process_ids
+        )
         if size > _BLAMED_SHARE * self.instance_bytes:
             raise CommandRejected(
                 RejectionCode.NO_ROOM,
@@ -135,11 +142,14 @@ class Budgets:
 
     def renew(self, root: ElementInstance) -> None:
         """Give a tree another budget, because a person lets it continue."""
+        if root.key in self._stopped_at_shared_budget:
+            # It has not used up its own.
+            self._stopped_at_shared_budget.remove(root.key)
+            return
         before = self._allowed_bytes.get(root.key, self.instance_bytes)
         self._allowed_bytes[root.key] = max(before, root.tree_size) + self.instance_bytes
-        self._check_at.pop(root.key, None)
 
     def forget(self, root: ElementInstance) -> None:
         """Drop what is known of a tree that has ended."""
         self._allowed_bytes.pop(root.key, None)
-        self._check_at.pop(root.key, None)
+        self._stopped_at_shared_budget.discard(root.key)

@@ -60,7 +60,7 @@ class DueItems:
             due, key = item
             try:
                 self._process_item(key, due)
-                self._execution.run()
+                self._execution.run(is_due=True)
             except Exception as error:
                 raise DueItemFailed(key) from error
         if not self.waits_for_memory:

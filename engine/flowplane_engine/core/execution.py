@@ -97,14 +97,14 @@ class Execution:
             Behavior.THROW: self._plan_throw,
         }
 
-    def run(self) -> None:
-        """Run all queued steps and the steps that they queue."""
+    def run(self, *, is_due: bool = False) -> None:
+        """Run all queued steps and the steps that they queue. `is_due` means that no client has caused them."""
         tokens = self._tokens
         steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
         budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
-        watched_bytes = budgets.begin_run()
+        watched_bytes = budgets.begin_run(is_due=is_due)
         while True:
             while steps or unchecked:
                 if unchecked:

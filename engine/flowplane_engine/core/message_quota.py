@@ -30,9 +30,9 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             room.check_growth(size if ends_wait else size + BYTES_OF_NEW_WORK)
         return
     room.check_new_work()
-    for process_id in state.message_starts.get(name, ()):
-        tokens.budgets.check_start(process_id)
-    if not is_kept or any((it, correlation_key) not in state.locked_keys for it in state.message_starts.get(name, ())):
+    started = [it for it in state.message_starts.get(name, ()) if (it, correlation_key) not in state.locked_keys]
+    tokens.budgets.check_start(*started)
+    if not is_kept or started:
         return
     buffers = [it.messages for it in (state, *room.list_others())]
     quota = tokens.budgets.limits.message_megabytes * MEGABYTE

@@ -49,21 +49,39 @@ def scenario():
 
 def test_only_the_process_that_has_filled_the_memory_is_stopped(scenario):
     assert grow(scenario, "sound", 3).tree_size > 3 * MEGABYTE
-    assert grow(scenario, "faulty", 3).tree_size < MEGABYTE
+    assert grow(scenario, "faulty", 3).tree_size < 2 * MEGABYTE
     (problem,) = scenario.problems()
     assert problem.startswith("An instance of 'faulty' cannot grow")
 
 
 def test_a_retry_continues_only_with_a_higher_limit(scenario):
-    root = grow(scenario, "faulty", 3)
+    root = grow(scenario, "faulty", 5)
     scenario.resolve()
     scenario.wait(1)
-    assert root.tree_size < MEGABYTE
+    assert root.tree_size < 4 * MEGABYTE
 
     scenario.do(scenario.engine.set_limits, {"instance_megabytes": 20})
     scenario.resolve()
     scenario.wait(1)
-    assert len(scenario.jobs()) == 30
+    assert len(scenario.jobs()) == 50
+
+
+def test_a_futile_retry_does_not_raise_the_instances_own_budget(scenario):
+    grow(scenario, "faulty", 8)
+    scenario.engine._tokens.budgets.room.is_tight = False
+    scenario.resolve()
+    scenario.wait(1)
+    assert "needs more than 6 MB" in scenario.problems()[0]
+
+
+def test_the_results_of_workers_stop_no_instance(scenario):
+    collect = b.service_task("pay", loop=b.loop("=items", results="all", result="=text"))
+    scenario.do(scenario.engine.deploy, [("next.bpmn", b.process(b.start(), collect, process_id="faulty"))])
+    start(scenario, "faulty", 4)
+    for _ in range(40):
+        scenario.complete("pay")
+    assert not scenario.incidents()
+    assert not scenario.active()
 
 
 def test_large_instances_that_grow_no_more_finish():
@@ -87,3 +105,19 @@ def test_a_process_gets_no_new_instances_while_its_stopped_ones_fill_the_memory(
     scenario.do(scenario.engine.cancel_instance, root.key)
     start(scenario, "faulty", 1)
     assert scenario.jobs() == ["check", "check"]
+
+
+def test_a_message_that_also_starts_a_sound_process_is_taken():
+    scenario = limited(1)
+    grow(scenario, "faulty", 2)
+    tighten(scenario)
+
+    def publish_to(process_id):
+        model = b.process(b.start(event=b.message("go")), PAY, process_id=process_id)
+        scenario.do(scenario.engine.deploy, [("next.bpmn", model)])
+        scenario.publish("go", "")
+
+    with pytest.raises(CommandRejected, match="were stopped"):
+        publish_to("faulty")
+    publish_to("sound")
+    assert scenario.jobs() == ["pay", "pay"]
