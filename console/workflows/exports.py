@@ -22,7 +22,7 @@ from tenants.roles import Permission
 def export_list(page: ViewPage) -> HttpResponse:
     """Show the exports and those that can be added, or why the cluster cannot have any."""
     try:
-        exports = _ask_exports(page)
+        exports = _query_exports(page)
     except NoView as error:
         return page.render("exports", {"problem": error.message})
     return page.render("exports", {"exports": exports, "offers": _list_offers(page, exports)})
@@ -59,11 +59,11 @@ def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
         page.change("delete_export", export_id)
         messages.success(page.request, "The export was removed.")
         return redirect(page.url("exports"))
-    export = find_item(_ask_exports(page), export_id, "export")
+    export = find_item(_query_exports(page), export_id, "export")
     return page.render("export_delete", {"export": export})
 
 
-def _ask_exports(page: ViewPage) -> list[Json]:
+def _query_exports(page: ViewPage) -> list[Json]:
     exports: list[Json] = page.query("exports")["items"]
     for export in exports:
         form = next(

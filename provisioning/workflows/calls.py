@@ -20,7 +20,7 @@ from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.domain.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.contract import Route
+from provisioning.workflows.contract import ViewRoute
 from tenants import tokens
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -79,7 +79,7 @@ def encode(body: Mapping[str, Any]) -> bytes:
 def send(
     actor: Actor,
     cluster: ClusterDetail,
-    route: Route,
+    route: ViewRoute,
     target: str,
     body: bytes | None = None,
     *,

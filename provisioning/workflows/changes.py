@@ -16,7 +16,7 @@ from provisioning.errors import NoView, OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
 from provisioning.workflows.calls import encode, send
-from provisioning.workflows.contract import ROUTES, Json, Route, members_of
+from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
 from provisioning.workflows.filters import check_filter, list_samples, read_conditions
 from provisioning.workflows.reads import query
 from tenants import audit
@@ -42,7 +42,7 @@ def change(
     return _run(actor, cluster, route, str(name), content)
 
 
-def list_permissions(route: Route) -> list[Permission]:
+def list_permissions(route: ViewRoute) -> list[Permission]:
     """Return all that a route needs."""
     return [*map(Permission, route.scopes), *filter(None, [] if route.method == "GET" else [RULES[route.id].needs])]
 
@@ -55,7 +55,7 @@ def kind_refusal(cluster: ClusterDetail, operation: str, kind: str) -> NoView | 
     return policy.release_refusal(cluster.situation.release, since, f"exports no {kind}")
 
 
-def _check_name(route: Route, name: str) -> None:
+def _check_name(route: ViewRoute, name: str) -> None:
     for noun in ("repair", "delivery"):
         if f"{{{noun}_id}}" in route.path and not re.fullmatch("[0-9]{1,18}", name):
             raise InvalidRequest(f"A {noun}’s id is a number.", field=f"{noun}_id")
@@ -63,7 +63,7 @@ def _check_name(route: Route, name: str) -> None:
         raise NotFound("This cluster has no such monitor.")
 
 
-def _run(actor: Actor, cluster: ClusterDetail, route: Route, name: str, body: Json) -> Json:
+def _run(actor: Actor, cluster: ClusterDetail, route: ViewRoute, name: str, body: Json) -> Json:
     call = partial(send, actor, cluster, route, route.fill(quote(name, safe="", errors="replace")), encode(body))
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return call()
@@ -85,7 +85,7 @@ def _run(actor: Actor, cluster: ClusterDetail, route: Route, name: str, body: Js
     return response
 
 
-def _start_repair(actor: Actor, cluster: ClusterDetail, route: Route, body: Json) -> Json:
+def _start_repair(actor: Actor, cluster: ClusterDetail, route: ViewRoute, body: Json) -> Json:
     """Repair in the actor's name. Engines before 1.7.0 only count in a dry run, and refuse a `preview_id`."""
     wanted = body.get("filter", {})
     check_filter(cluster.situation.release, wanted, "InstanceFilter")

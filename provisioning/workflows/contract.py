@@ -22,7 +22,7 @@ _VARIABLE_PART = re.compile(r"\{\w+\}")
 
 
 @dataclass(frozen=True)
-class Route:
+class ViewRoute:
     """One operation. `query`, `body` and the responses name objects of `REQUESTS` and `RESPONSES`.
 
     Attributes:
@@ -57,12 +57,12 @@ class Route:
         return _VARIABLE_PART.sub(lambda _: part, self.path)
 
 
-ROUTES = {name: Route(name, **route) for name, route in _CONTRACT["routes"].items()}
+ROUTES = {name: ViewRoute(name, **route) for name, route in _CONTRACT["routes"].items()}
 REQUESTS: dict[str, Json] = _CONTRACT["requests"]
 RESPONSES: dict[str, Json] = _CONTRACT["responses"]
 
 
-def find_read_route(path: str) -> Route:
+def find_read_route(path: str) -> ViewRoute:
     """Return the route that reads a path. Raises `NotFound`."""
     for route in ROUTES.values():
         if route.method == "GET" and route.pattern.fullmatch(path):

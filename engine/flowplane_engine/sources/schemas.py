@@ -20,7 +20,7 @@ class NewSource(Input, kw_only=True):
         Literal["events", "messages"], about("`events` stores CloudEvents, `messages` publishes messages.", enum=None)
     ]
     kafka: KafkaConnection
-    topics: Annotated[list[str], about(maxItems=MAX_TOPICS)] | str
+    topics: Annotated[list[Annotated[str, about(maxLength=5000)]], about(maxItems=MAX_TOPICS)] | str
     start: Annotated[
         Literal["earliest", "latest"] | None,
         about("`earliest`, the default for events, or `latest`, that for messages.", enum=None),

@@ -21,7 +21,7 @@ from provisioning.api.view.requests import make_body, make_kinds, make_query, re
 from provisioning.api.view.responses import make_response
 from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.changes import list_permissions
-from provisioning.workflows.contract import ROUTES, Route
+from provisioning.workflows.contract import ROUTES, ViewRoute
 from tenants.api.idempotency import KEY_HEADER
 from tenants.api.strict import accepts
 
@@ -53,7 +53,7 @@ def make_proxy(path: str) -> type[LiveView]:
     return type("Proxy", (LiveView,), {"__module__": __name__, **handlers})
 
 
-def _make_handler(route: Route) -> Callable[..., Response]:
+def _make_handler(route: ViewRoute) -> Callable[..., Response]:
     @extend_schema(**_document(route))
     @accepts(make_query(route))
     def handle(self: LiveView, request: Request, cluster_id: UUID, **part: str) -> Response:
@@ -71,7 +71,7 @@ def _make_handler(route: Route) -> Callable[..., Response]:
     return handle
 
 
-def _document(route: Route) -> dict[str, Any]:
+def _document(route: ViewRoute) -> dict[str, Any]:
     responses: dict[int, Any] = {route.status: make_response(route, route.response) if route.response else None}
     if route.dry_run_response:
         responses[200] = OpenApiResponse(make_response(route, route.dry_run_response), "The result of a dry run.")

@@ -9,7 +9,7 @@ from rest_framework import serializers
 from rest_framework.request import Request
 
 from provisioning.api.times import InstantField
-from provisioning.workflows.contract import REQUESTS, Json, Route, members_of
+from provisioning.workflows.contract import REQUESTS, Json, ViewRoute, members_of
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.queries import Flag, Query
 from tenants.api.serializers import EmptyBody
@@ -23,7 +23,7 @@ class _InstantText(InstantField):
         return super().to_internal_value(data).isoformat()
 
 
-def make_query(route: Route) -> type[Query]:
+def make_query(route: ViewRoute) -> type[Query]:
     """Return the serializer of a route's parameters."""
     # The view refuses a request that lacks one, after the caller's right to the cluster has been checked.
     fields = {name: _make_field(member, required=False) for name, member in members_of(route.query).items()}
@@ -40,12 +40,12 @@ def make_body(name: str, prefix: str = "") -> type[StrictSerializer]:
     return type(prefix + name, (StrictSerializer,), {"__doc__": schema["description"], **fields})
 
 
-def make_kinds(route: Route) -> dict[str, type[StrictSerializer]]:
+def make_kinds(route: ViewRoute) -> dict[str, type[StrictSerializer]]:
     """Return the serializer for each kind of body."""
     return {kind: make_body(it["body"], "New") for kind, it in route.kinds.items()}
 
 
-def read_content(route: Route, request: Request) -> Json:
+def read_content(route: ViewRoute, request: Request) -> Json:
     """Return a request's valid body. Raises `ValidationError`."""
     if not route.kinds:
         return read_body(make_body(route.body) if route.body else EmptyBody, request)

@@ -7,7 +7,7 @@ from typing import Any
 
 from rest_framework import serializers
 
-from provisioning.workflows.contract import RESPONSES, Json, Route
+from provisioning.workflows.contract import RESPONSES, Json, ViewRoute
 
 _PLAIN: dict[str | None, Any] = {
     "string": serializers.CharField,
@@ -20,7 +20,7 @@ _PLAIN: dict[str | None, Any] = {
 }
 
 
-def make_response(route: Route, name: str) -> Any:
+def make_response(route: ViewRoute, name: str) -> Any:
     """Return the serializer of one of a route's responses."""
     return _add_freshness(name) if route.needs_view else _make_object(name)
 
