@@ -28,7 +28,7 @@ _LARGE_BYTES = 4 * MEGABYTE
 # On the smallest size, a whole budget leaves hardly anything before a shortage.
 _SHARE_OF_SEVERAL = 0.75
 # A process is to blame for tight memory only if its own large trees take this share of the budget.
-_BLAMED_SHARE = 0.25
+_BLAMED_SHARE = 0.125
 # Its model may still add this much to a tree after each command of a client, so that sound work goes on.
 _SLACK_BYTES = MEGABYTE
 _COPIES = "Look for large variables that are copied to each item or called process."

@@ -177,10 +177,11 @@ class EventCatcher:
         subscriptions, room = self._list_subscriptions(name), self._tokens.budgets.room
         if excess := find_excess(variables, len(subscriptions)):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
-        if room.refusal:
+        if room.refusal or room.is_tight:
             receivers = self._list_everywhere(name)
             if all(map(_is_start, receivers)):
                 room.check_new_work()
+                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
             adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
             size = len(receivers) * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0)
             room.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)

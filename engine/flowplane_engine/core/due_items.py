@@ -13,14 +13,17 @@ from flowplane_engine.core.events import (
     TimerRepeated,
     WaitEnded,
 )
-from flowplane_engine.core.instances import ConditionSubscription, Job, PostponedStep, Timer
+from flowplane_engine.core.instances import ConditionSubscription, Job, PostponedStep, Timer, Wait
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
+from flowplane_engine.core.rejections import CommandRejected
 
 if TYPE_CHECKING:
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.conditions import Conditions
     from flowplane_engine.core.execution import Execution
     from flowplane_engine.core.tokens import Tokens
+
+_RETRY_MS = 1000
 
 
 class DueItemFailed(Exception):
@@ -32,27 +35,35 @@ class DueItemFailed(Exception):
 
 
 class DueItems:
-    """An item that must wait leaves the queue, and is put back when its reason is over.
-
-    Attributes:
-        waits_for_memory: some have left it because memory was full.
-    """
+    """An item that must wait leaves the queue, and is put back when its reason is over."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher, conditions: Conditions, execution: Execution) -> None:
-        self.waits_for_memory = False
+        self._waits_for_memory = False
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
         self._conditions = conditions
         self._execution = execution
+        self._refused_starts: set[int] = set()
+        self._retry_at = 0
         self._sizes = InstanceSizes(tokens.state.instances)
+
+    def find_next(self) -> int | None:
+        """Return when `process` has something to do, or earlier."""
+        if self._waits_for_memory:
+            return self._state.now
+        first = self._state.due.first
+        return min(first or self._retry_at, self._retry_at) if self._refused_starts else first
 
     def process(self) -> None:
         """Process some items. Raises `DueItemFailed`."""
         state, may_go_on = self._state, start_slice(self._tokens)
-        if self.waits_for_memory and self._tokens.budgets.room.max_growth is None:
-            self.waits_for_memory = False
+        if self._waits_for_memory and self._tokens.budgets.room.max_growth is None:
+            self._waits_for_memory = False
             state.due.rebuild()
+        while self._refused_starts:
+            if (timer := state.waits.get(self._refused_starts.pop())) is not None:
+                state.due.schedule(timer, timer.due)
         # Those that must wait make no events.
         for _ in range(10 * MAX_DUE_EVENTS):
             if not may_go_on() or (item := state.due.take(state.now)) is None:
@@ -63,7 +74,7 @@ class DueItems:
                 self._execution.run(is_due=True)
             except Exception as error:
                 raise DueItemFailed(key) from error
-        if not self.waits_for_memory:
+        if not self._waits_for_memory:
             self._tokens.chains.forget_before(state.due.first)
 
     def _process_item(self, key: int, due: int) -> None:
@@ -74,10 +85,10 @@ class DueItems:
         if wait is None or wait.due != due:
             return
         if not isinstance(wait, Job):
-            if self._state.is_held(wait.owner):
+            if self._state.is_held(wait.owner) or self._is_refused_start(wait):
                 return
             if self._tokens.budgets.room.max_growth is not None:
-                self.waits_for_memory = True
+                self._waits_for_memory = True
                 return
             self._tokens.chains.resume(wait.owner, due)
         match wait:
@@ -97,6 +108,16 @@ class DueItems:
                     self._conditions.block(wait, IncidentReason.LIMIT, excess)
                 else:
                     self._tokens.changes.unchecked[key] = wait
+
+    def _is_refused_start(self, wait: Wait) -> bool:
+        if wait.owner.key in self._state.processes:
+            try:
+                self._tokens.budgets.check_start(wait.owner.element.id)
+            except CommandRejected:
+                self._refused_starts.add(wait.key)
+                self._retry_at = self._state.now + _RETRY_MS
+                return True
+        return False
 
     def set_aside(self, key: int) -> None:
         """Turn an item that always fails into an incident."""

@@ -166,7 +166,7 @@ class Engine:
 
     def next_due(self) -> int | None:
         """Return when the next item is due, in ms since 1970. The result may be too early."""
-        return self.state.now if self._due_items.waits_for_memory else self.state.due.first
+        return self._due_items.find_next()
 
     def process_due(self) -> None:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.

@@ -121,3 +121,21 @@ def test_a_message_that_also_starts_a_sound_process_is_taken():
         publish_to("faulty")
     publish_to("sound")
     assert scenario.jobs() == ["pay", "pay"]
+
+
+def test_neither_a_timer_nor_a_signal_starts_such_a_process_until_there_is_room():
+    scenario = limited(1)
+    root = grow(scenario, "faulty", 2)
+    tighten(scenario)
+    model = b.process(
+        b.start(event=b.timer(cycle="R/PT1H")), PAY, [b.start("on", b.signal("go")), "pay"], process_id="faulty"
+    )
+    scenario.do(scenario.engine.deploy, [("next.bpmn", model)])
+    scenario.wait(3600)
+    with pytest.raises(CommandRejected, match="were stopped"):
+        scenario.signal("go")
+    assert scenario.jobs() == []
+
+    scenario.do(scenario.engine.cancel_instance, root.key)
+    scenario.wait(1)
+    assert scenario.jobs() == ["pay"]
