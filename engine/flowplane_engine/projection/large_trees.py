@@ -1,7 +1,8 @@
 """Keeps one instance tree from evicting the history of the others.
 
 A tree is large if it takes a tenth of the view's disk. When space runs out, it first loses the middle of its own past.
-What it still needs then does not count against the others.
+What it still needs then does not count against the others. Cancelled instances are kept longest, so the smaller runs
+of a faulty model would add up: those of half a megabyte or more keep only a share of the disk.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ ON_SHORTENING: Final = f"UPDATE OF is_partial ON instances WHEN new.is_partial =
 # Generous, so that no tree is underestimated. It includes indexes and the exports' journals.
 ROW_BYTES: Final = 300
 _LARGE_SHARE: Final = 0.1
+_CANCELLED_SHARE: Final = 0.25
 _SAMPLE_BYTES: Final = 100_003
 _FIRST_ELEMENTS: Final = 200
 _LAST_ELEMENTS: Final = 1000
@@ -31,6 +33,9 @@ _ADD: Final = """
 INSERT INTO tree_sizes SELECT coalesce(root, key), ?1, 1 FROM instances WHERE key = ?2
 ON CONFLICT (root) DO UPDATE SET size = size + ?1, has_changed = 1"""
 _RUNS: Final = "SELECT 1 FROM instances WHERE key = tree_sizes.root AND state = 'active'"
+_CANCELLED: Final = f"""
+SELECT t.root, has_changed FROM tree_sizes t CROSS JOIN instances i ON i.key = t.root
+WHERE size > {5 * _SAMPLE_BYTES} AND state = 'canceled' ORDER BY ended_at DESC, key DESC"""
 _TREE: Final = "(SELECT key FROM instances WHERE root = ?1 UNION ALL SELECT ?1)"
 _MEASURE: Final = f"""
 UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance IN {_TREE})
@@ -76,6 +81,7 @@ class LargeTrees:
 
     def __init__(self, database: sqlite3.Connection, max_bytes: int) -> None:
         self._database = database
+        self._max_bytes = max_bytes
         self._large = f"FROM tree_sizes WHERE size > {max(int(_LARGE_SHARE * max_bytes), 5 * _SAMPLE_BYTES)}"
 
     def measure(self) -> int:
@@ -96,8 +102,22 @@ class LargeTrees:
             if first and last:
                 yield from self._delete_between(root, *first, *last)
             if self._is_large(root) and has_ended:
-                yield from self._delete_between(root, root, 2**63 - 1)
-                execute("DELETE FROM tree_sizes WHERE root = ?", (root,))
+                yield from self._delete_details(root)
+        yield from self._limit_cancelled()
+
+    def _limit_cancelled(self) -> Iterator[None]:
+        execute, total = self._database.execute, 0
+        for root, has_changed in execute(_CANCELLED).fetchall():
+            if has_changed:
+                execute(_MEASURE, (root,))
+                yield
+            total += execute("SELECT total(size) FROM tree_sizes WHERE root = ?", (root,)).fetchone()[0]
+            if total > _CANCELLED_SHARE * self._max_bytes:
+                yield from self._delete_details(root)
+
+    def _delete_details(self, root: int) -> Iterator[None]:
+        yield from self._delete_between(root, root, 2**63 - 1)
+        self._database.execute("DELETE FROM tree_sizes WHERE root = ?", (root,))
 
     def _find_earlier(self) -> Iterator[None]:
         """Charge the rows that an earlier release has stored, once. The root 0 says that this is done."""

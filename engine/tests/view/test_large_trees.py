@@ -77,3 +77,19 @@ def test_a_large_instance_from_an_earlier_release_evicts_nothing(rest):
 def test_an_export_that_has_not_sent_the_omitted_steps_counts_the_loss(journal):
     scenario, _ = run(BUSY, PAY, journal=journal)
     assert journal(scenario.database).count_lost("ex") == 1
+
+
+def test_many_cancelled_runs_of_a_faulty_model_evict_nothing():
+    faulty = b.process(b.start(), b.call("call", "other", loop=each()))
+    scenario = ViewScenario(OTHER, faulty, settings=ViewSettings("no/folder", 10 * MAX_BYTES))
+    for _ in range(50):
+        scenario.start(process_id="other")
+        scenario.complete("pay")
+    keys = [scenario.start({"items": [0] * 15, "text": "x" * 50_000}) for _ in range(15)]
+    for key in keys:
+        scenario.do(scenario.engine.cancel_instance, key)
+    assert measure_bytes(scenario.database)[0] > 10 * MAX_BYTES
+
+    make_room(scenario)
+
+    assert [len(scenario.keys(root=key)) for key in (keys[0], keys[-1])] == [1, 16]
