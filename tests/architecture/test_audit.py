@@ -222,7 +222,9 @@ def test_console_change_records_one_event(
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
             if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
-                query, confirmation = {"name": "orders"}, {"preview_id": 2**51}
+                query = {"name": "orders"}
+                preview = client.get(route.address(ids), query).context.get("preview") or {}
+                confirmation = {"preview_id": preview.get("preview_id", "")}
             confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)

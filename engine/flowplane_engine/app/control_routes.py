@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 
 PREFIX: Final = "/view/v1/"
 NO_STORE: Final = (("cache-control", "no-store"),)
-_PREVIEW_ID: Final = re.compile("[0-9]{1,18}(-[0-9]{1,18})*")
+_KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,13 +142,15 @@ async def delete_messages(request: _Request, body: schemas.MessageDeletion) -> s
 async def _remove(
     call: str, request: _Request, body: schemas.Removal, name: str, correlation_key: str | None
 ) -> schemas.Removed:
-    """A preview's id is each partition's last key, so what has come since neither blocks a removal nor is hit."""
+    """A preview's id has each partition's last key, so what has come since neither blocks a removal nor is hit."""
+    checksum = f"{zlib.crc32(ascii((call, name, correlation_key)).encode()):08x}."
     last_keys: dict[int, int | None] = dict.fromkeys(request.node.replicas)
     if body.preview_id is not UNSET:
-        keys = body.preview_id.split("-") if _PREVIEW_ID.fullmatch(body.preview_id) else []
+        found = re.fullmatch(f"{re.escape(checksum)}({_KEYS})", body.preview_id)
+        keys = found[1].split("-") if found else []
         last_keys = {partition_of_key(key): key for key in map(int, keys)}
         if last_keys.keys() != request.node.replicas.keys():
-            raise Refused("This preview_id is not from a dry run on this cluster. Nothing was changed.")
+            raise Refused("This preview_id is not from a dry run of the same request. Nothing was changed.")
     parts: list[Removed] = [
         await request.handlers[call](Removal(partition, name, correlation_key, last_key, body.dry_run))
         for partition, last_key in last_keys.items()
@@ -156,5 +159,5 @@ async def _remove(
     return {
         "count": sum(part.count for part in parts),
         "samples": samples[:MAX_SAMPLES],
-        "preview_id": "-".join(str(part.last_key) for part in parts),
+        "preview_id": checksum + "-".join(str(part.last_key) for part in parts),
     }

@@ -78,6 +78,9 @@ def test_misspelt_messages_stop_at_their_quota_are_named_and_can_be_deleted(tmp_
 
         assert "48 messages named “payd” (9.2 MB)" in wait_for_shortage(client)["explanation"]
         assert_refused(client.request("POST", "messages/deletion", json={"name": "payd", "key": "1"}), 400, "key")
+        narrow = post(client, "messages/deletion", name="payd", correlation_key="1", dry_run=True)["preview_id"]
+        wider = client.request("POST", "messages/deletion", json={"name": "payd", "preview_id": narrow})
+        assert_refused(wider, 400, "of the same request")
         assert post(client, "messages/deletion", name="payd")["count"] == 48
         assert client.ask("stalls")["items"] == client.ask("messages")["items"] == []
 
