@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import codecs
 from typing import TYPE_CHECKING, Any, Final
 
@@ -40,23 +41,29 @@ def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     """
     from flowplane_engine.monitors.comparison.model import ModelError, read_model  # noqa: PLC0415
 
-    monitor, file = find_tracker(request).monitor, _read_file(request)
-    if len(file.content_base64) > _MAX_MODEL_BYTES:
+    monitor, (content, file_name) = find_tracker(request).monitor, _read_file(request)
+    if len(content) > _MAX_MODEL_BYTES:
         raise Refused(f"The file is larger than {_MAX_MODEL_BYTES // 2**20} MiB. Remove what is embedded in it.")
     try:
-        model = read_model(file.content_base64)
+        model = read_model(content)
     except ModelError as error:
         raise Refused(str(error)) from None
     now = request.view.follower.progress.now
-    stored = StoredModel(file.content_base64, model.name, file.file_name, len(model.elements), now)
+    stored = StoredModel(content, model.name, file_name, len(model.elements), now)
     with writing("models"):
         request.view.comparisons.put(monitor.id, stored)
     return {"model": _describe(stored)}
 
 
-def _read_file(request: MonitorRequest) -> schemas.MonitorModel:
-    is_json = request.body.removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{")
-    return request.read_body(schemas.MonitorModel) if is_json else schemas.MonitorModel(content_base64=request.body)
+def _read_file(request: MonitorRequest) -> tuple[bytes, str | None]:
+    if not request.body.removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{"):
+        return request.body, None
+    file = request.read_body(schemas.MonitorModel)
+    try:
+        # The command base64 wraps its lines.
+        return base64.b64decode("".join(file.content_base64.split()), validate=True), file.file_name
+    except ValueError:
+        raise Refused("The body is not valid: `content_base64` is not base64.") from None
 
 
 @route("DELETE", "monitors/{monitor_id}/model")

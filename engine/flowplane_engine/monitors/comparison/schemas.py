@@ -11,7 +11,7 @@ from flowplane_engine.contract.types import Input, about
 class MonitorModel(Input, kw_only=True):
     """A BPMN file."""
 
-    content_base64: bytes
+    content_base64: str
     file_name: Annotated[str, msgspec.Meta(max_length=255), about("Shown beside the comparison.")] | None = None
 
 

@@ -28,7 +28,7 @@ def address_of(client, path):
 
 
 def as_json(content):
-    return {"file_name": "orders.bpmn", "content_base64": base64.b64encode(content).decode()}
+    return {"file_name": "orders.bpmn", "content_base64": base64.encodebytes(content).decode()}
 
 
 def await_comparison(client, is_wanted):
