@@ -11,7 +11,7 @@ from django.db.models.functions import Now
 from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.releases import Feature, supports
-from provisioning.models import Backup, Cluster, Operation
+from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.validation import Changes
 
@@ -64,8 +64,19 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             return Losses(RESTORE_WARNINGS)
         case OperationKind.CREATE if row.data_source_id is not None:
             return Losses(COPY_WARNINGS)
+        case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
+            return Losses(_describe_smaller_disk(*changes["plan_type"]))
         case _:
             return Losses()
+
+
+def _describe_smaller_disk(*sizes: str) -> tuple[str, ...]:
+    old, new = (Size.objects.get(pk=slug).disk_mib for slug in sizes)
+    warning = (
+        f"The disk shrinks from {old:,} to {new:,} MiB. The oldest finished instances and outside events are deleted "
+        "if they no longer fit into a quarter of it."
+    )
+    return (warning,) if new < old else ()
 
 
 def count_lost_backups(row: Cluster, changes: Changes) -> int:

@@ -5,7 +5,8 @@ from datetime import timedelta
 import pytest
 from django.urls import reverse
 
-from provisioning.models import Backup, Cluster
+from provisioning import services
+from provisioning.models import Backup, Cluster, Size
 from tenants.db_time import database_now
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.conftest import cluster_request
@@ -92,3 +93,11 @@ def test_lost_backups_are_counted_by_their_age(api, alice, bob, cluster, kept, b
 
     assert patch(api(bob), cluster, backup_every_hours=after).status_code == 403
     assert patch(api(alice), cluster, "?dry_run=true", backup_every_hours=after).json()["backups_deleted"] == deleted
+
+
+@pytest.mark.parametrize(("disk_mib", "warnings"), [(512, 1), (1024, 0)])
+def test_a_smaller_disk_warns_that_history_may_go(alice, cluster, disk_mib, warnings):
+    sizes = Size.objects.filter(pk__in=("micro", "small")).exclude(pk=cluster.size_id)
+    sizes.update(disk_mib=disk_mib)
+    preview = services.preview(services.resize_cluster, actor=alice.actor, cluster_id=cluster.pk, size=sizes.get().pk)
+    assert ["The disk shrinks from 1,024 to 512 MiB" in it for it in preview.warnings] == [True] * warnings
