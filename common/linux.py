@@ -18,7 +18,7 @@ def require_linux() -> None:
     """On another system, exit with one line that says what to do instead."""
     if sys.platform != "linux":
         way = "WSL 2" if sys.platform in ("win32", "cygwin", "msys") else "a Linux container"
-        sys.exit(f"Flowplane needs Linux: run it in {way}. README.md shows how, under 'macOS and Windows'.")
+        sys.exit(f"Flowplane needs Linux: run it in {way}. docs/start/demo.md shows how, under 'macOS and Windows'.")
 
 
 def open_pidfd(pid: int) -> int:

@@ -1,4 +1,4 @@
-"""Reads and checks the sign-in settings. docs/sign-in.md describes them."""
+"""Reads and checks the sign-in settings. docs/admin/sign-in.md describes them."""
 
 from __future__ import annotations
 

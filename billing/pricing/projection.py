@@ -1,4 +1,4 @@
-"""Projects usage to the end of a month, and prices it. docs/budgets.md has the method and its measured error."""
+"""Projects usage to the end of a month, and prices it. docs/billing/budgets.md has the method and its error."""
 
 from __future__ import annotations
 

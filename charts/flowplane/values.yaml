@@ -1,6 +1,6 @@
 # The Flowplane control plane: web, worker, clock, watch and the migration Job. values.schema.json rejects values that
 # are not listed here. Required: image.repository, addresses, mail.from, region and networkPolicy.
-# docs/install-kubernetes.md lists the Secrets that you must create first.
+# docs/admin/install-kubernetes.md lists the Secrets that you must create first.
 
 global:
   # Replaces the registry in the name of every image, the first region's engines included.
@@ -68,7 +68,7 @@ mail:
   # Sender address of outgoing mail.
   from: ""
 
-# docs/sign-in.md explains these values.
+# docs/admin/sign-in.md explains these values.
 signIn:
   # Who may sign up: open, closed, domain or invitation. Empty: domain if signUpDomains is set, and otherwise open.
   signUp: ""
@@ -93,7 +93,7 @@ signIn:
     # Whether only operators may sign in with a password or passkey.
     only: false
 
-# Payment by card, which docs/payments.md explains. Without it, invoices are allocated to cost centres.
+# Payment by card, which docs/billing/payments.md explains. Without it, invoices are allocated to cost centres.
 stripe:
   enabled: false
   # Secret with secret-key and webhook-secret. Only web and clock get it.
@@ -152,7 +152,7 @@ backupStore:
   pathStyle: true
   # Secret with access-key and secret-key.
   existingSecret: flowplane-backup-store
-  # A Secret with the same entries for web, which needs fewer rights (docs/connections.md). Defaults to existingSecret.
+  # A Secret with the same entries for web, which needs fewer rights (docs/admin/connections.md). Defaults to existingSecret.
   webSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
 
@@ -215,7 +215,7 @@ migration:
   extraEnv: []
 
 backup:
-  # A CronJob that backs up Flowplane's own database and keys (docs/backup-of-flowplane.md). Engines use backupStore.
+  # A CronJob that backs up Flowplane's own database and keys (docs/admin/backup-of-flowplane.md). Engines use backupStore.
   enabled: false
   # In UTC.
   schedule: "0 2 * * *"

@@ -16,7 +16,7 @@ from provisioning.backends.kubernetes.values import RETIRED_INGRESS, is_set, use
 
 logger = logging.getLogger(__name__)
 
-_IMAGE_ADVICE = "Build engine/Containerfile and name its repository there; see docs/kubernetes.md."
+_IMAGE_ADVICE = "Build engine/Containerfile and name its repository there; see docs/admin/kubernetes.md."
 # As in the chart: only a registry's port may follow a colon.
 _REPOSITORY = re.compile(r"([^/:@]+(:[0-9]+)?/)?[^/:@]+(/[^/:@]+)*")
 

@@ -14,7 +14,7 @@ from flowplane.command.errors import CommandFailed
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-SETTINGS_PAGE = "docs/settings.md"
+SETTINGS_PAGE = "docs/reference/settings.md"
 
 
 def has_settings() -> bool:

@@ -1,4 +1,4 @@
-"""The database meters each cluster's running time and storage, whoever changes the cluster (docs/usage.md).
+"""The database meters each cluster's running time and storage, whoever changes the cluster (docs/billing/usage.md).
 
 Not atomic: each part is a transaction of its own, so that no lock on the table is held while its rows are metered.
 """

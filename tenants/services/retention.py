@@ -1,4 +1,4 @@
-"""Deletes expired rows. docs/retention.md lists the retention periods."""
+"""Deletes expired rows. docs/admin/retention.md lists the retention periods."""
 
 from __future__ import annotations
 

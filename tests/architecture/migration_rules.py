@@ -174,7 +174,7 @@ class Finding:
         problem, remedy = RULES[self.code]
         return (
             f"{self.where or 'it'} {problem}. {remedy} If it is safe anyway, give the reason in the migration: "
-            f'exceptions = {{"{self.key}": "..."}}; see docs/migrations.md.'
+            f'exceptions = {{"{self.key}": "..."}}; see docs/develop/migrations.md.'
         )
 
 

@@ -1,4 +1,4 @@
-"""The diagram in docs/architecture.md matches the import contracts."""
+"""The diagram in docs/develop/architecture.md matches the import contracts."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ def contracts() -> list[Layers]:
 
 def diagram() -> list[Layers]:
     """Return the chains of arrows in the document's first diagram, in order."""
-    drawing = re.search(r"```text\n(.*?)```", (ROOT / "docs/architecture.md").read_text(), re.DOTALL)
-    assert drawing, "docs/architecture.md has no diagram"
+    drawing = re.search(r"```text\n(.*?)```", (ROOT / "docs/develop/architecture.md").read_text(), re.DOTALL)
+    assert drawing, "docs/develop/architecture.md has no diagram"
     chains = re.sub(r"\s*->\s*", " -> ", drawing[1]).split("\n")
     return [[_names(link) for link in chain.split(" -> ")] for chain in chains if " -> " in chain]
 

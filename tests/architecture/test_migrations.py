@@ -274,7 +274,7 @@ def test_every_rule_has_a_remedy_a_test_and_documentation() -> None:
     assert enabled <= RULES.keys()
     assert {code for _, expected, _ in BAD for code in expected} == RULES.keys()
     assert all(remedy.endswith(".") for _, remedy in RULES.values())
-    page = (CHECKOUT / "docs" / "migrations.md").read_text(encoding="utf-8")
+    page = (CHECKOUT / "docs/develop/migrations.md").read_text(encoding="utf-8")
     assert [code for code in RULES if f"`{code}`" not in page] == []
 
 

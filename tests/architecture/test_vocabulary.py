@@ -111,5 +111,5 @@ def test_no_two_public_classes_share_a_name():
 
 
 def test_glossary_has_at_most_25_terms():
-    _header, *terms = re.findall(r"^\| ", (ROOT / "docs/glossary.md").read_text(), re.MULTILINE)
+    _header, *terms = re.findall(r"^\| ", (ROOT / "docs/start/concepts.md").read_text(), re.MULTILINE)
     assert len(terms) <= 25

@@ -599,6 +599,6 @@ def test_incomplete_backup_values_are_rejected(helm: str, change: Values, messag
 
 
 def test_the_values_in_the_installation_guide_are_accepted(helm: str) -> None:
-    guide = (CHECKOUT / "docs" / "install-kubernetes.md").read_text()
+    guide = (CHECKOUT / "docs/admin/install-kubernetes.md").read_text()
     values = yaml.safe_load(re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1])
     assert {"Deployment", "Ingress"} <= {obj["kind"] for obj in render(helm, values)}

@@ -74,7 +74,7 @@ def run_scheduled_backup(installation: Namespace) -> None:
 
 def read_documented_commands() -> list[str]:
     """Return the manual's commands to start an idle pod, wait, list, copy and rehearse a backup, and delete the pod."""
-    section = (CHECKOUT / "docs" / "backup-of-flowplane.md").read_text().partition("## On Kubernetes")[2]
+    section = (CHECKOUT / "docs/admin/backup-of-flowplane.md").read_text().partition("## On Kubernetes")[2]
     script = section.partition("```sh\n")[2].partition("```")[0]
     return script.replace("\\\n", "").replace("-n flowplane ", f"-n {NAMESPACE} ").splitlines()
 

@@ -154,7 +154,7 @@ def test_required_zones_hold_when_a_log_server_is_replaced(kubernetes: Kubernete
 @pytest.mark.chaos
 def test_documented_spread_of_different_engines_keeps_log_servers_apart(pool: Pool) -> None:
     """The zone with the fewest engines, such as a new one, must not attract all log servers of a cluster."""
-    section = (CHECKOUT / "docs" / "kubernetes-platforms.md").read_text().partition("## Zones")[2]
+    section = (CHECKOUT / "docs/admin/kubernetes-platforms.md").read_text().partition("## Zones")[2]
     documented = yaml.safe_load(section.partition("```yaml")[2].partition("```")[0])["scheduling"]
     pool.cordon("a1", "a2", "a3")
     with pool.install("resilient", documented, nodes=8) as first:

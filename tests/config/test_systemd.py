@@ -1,4 +1,4 @@
-"""The units that docs/install-server.md installs."""
+"""The units that docs/admin/install-server.md installs."""
 
 import re
 

@@ -62,7 +62,9 @@ def decode_variables(ada, checker, shop, cluster, folder, refresh):
 
 
 def encrypt_as_documented(folder):
-    programs = re.findall(r"```python\n(.*?)```", (CHECKOUT / "docs/encrypted-variables.md").read_text(), re.DOTALL)
+    programs = re.findall(
+        r"```python\n(.*?)```", (CHECKOUT / "docs/build/encrypted-variables.md").read_text(), re.DOTALL
+    )
     for name, program in zip(("encryption.py", "decoder.py"), programs, strict=True):
         (folder / name).write_text(program)
     command = [sys.executable, "-c", f"from encryption import encrypt; print(encrypt({SECRET!a}))"]

@@ -81,7 +81,7 @@ def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):
     assert json.loads(run_script(sample, tmp_path))["permissions"] == ["clusters:read"]
 
     (tmp_path / "credential.env").write_text(unquote(re.search(r'octet-stream,([^"]*)"', page)[1]))
-    manual = re.search(r"```sh\n(.*?)```", (CHECKOUT / "docs/api.md").read_text(), re.DOTALL)[1]
+    manual = re.search(r"```sh\n(.*?)```", (CHECKOUT / "docs/run/api.md").read_text(), re.DOTALL)[1]
     assert json.loads(run_script(manual, tmp_path, CURL_CA_BUNDLE="flowplane-ca-bundle.pem"))["items"] == []
 
 

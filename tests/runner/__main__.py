@@ -91,7 +91,9 @@ def without_heavy_tools() -> Iterator[None]:
     path = os.environ["PATH"]
     with TemporaryDirectory() as folder:
         for name in HEAVY_TOOLS:
-            refusal = f"echo 'A test that needs {name} must have the marker of a suite: see docs/testing.md.' >&2"
+            refusal = (
+                f"echo 'A test that needs {name} must have the marker of a suite: see docs/develop/testing.md.' >&2"
+            )
             write_atomically(Path(folder, name), f"#!/bin/sh\n{refusal}\nexit 1\n", mode=0o755)
         os.environ["PATH"] = f"{folder}{os.pathsep}{path}"
         try:

@@ -8,7 +8,14 @@ from dataclasses import dataclass
 # Patterns as in .gitignore. Every file that no pattern matches counts, so a new file makes every suite run.
 # Most pages of the manual count, because tests run their examples.
 IRRELEVANT_TO_ALL = (
-    *("/CHANGELOG.md", "/CONTRIBUTING.md", "/SECURITY.md", "/docs/adr/", "/docs/performance.md", "/docs/testing.md"),
+    *(
+        "/CHANGELOG.md",
+        "/CONTRIBUTING.md",
+        "/SECURITY.md",
+        "/docs/adr/",
+        "/docs/admin/performance.md",
+        "/docs/develop/testing.md",
+    ),
     *("/.github/", "/.git-blame-ignore-revs", "/.pre-commit-config.yaml"),
 )
 # The wheel contains it.

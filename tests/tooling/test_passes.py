@@ -43,7 +43,7 @@ def find_due(checkout):
         ("a folder that nobody listed/data.bin", ALL),
         ("charts/flowplane/README.md", ALL),
         ("engine/flowplane_engine/feel/parser.py", ALL - {"kubernetes"}),
-        ("docs/api.md", ALL),
+        ("docs/run/api.md", ALL),
         ("README.md", {"product"}),
         ("docs/adr/0001.md", set()),
         ("build/report.xml", set()),

@@ -1,4 +1,4 @@
-"""Every place that names a version agrees with its source; docs/upgrading.md has the release process."""
+"""Every place that names a version agrees with its source; docs/develop/releasing.md has the release process."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Benchmarks for docs/performance.md. They measure the running product against a baseline in the same run."""
+"""Benchmarks for docs/admin/performance.md. They measure the running product against a baseline in the same run."""

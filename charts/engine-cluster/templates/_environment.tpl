@@ -1,4 +1,4 @@
-{{/* The node's settings; docs/engine.md explains them. */}}
+{{/* The node's settings; docs/reference/engine-options.md explains them. */}}
 {{- define "engine-cluster.environment" -}}
 {{- $store := .Values.backupStore -}}
 {{- $tlsKeys := and .Values.tls.existingSecret .Values.tls.secretKeys | default dict -}}

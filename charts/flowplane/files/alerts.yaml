@@ -62,7 +62,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Flowplane itself has no backup from the last two days.
-          runbook: docs/backup-of-flowplane.md
+          runbook: docs/admin/backup-of-flowplane.md
       - alert: FlowplaneClustersStalled
         expr: max without (instance, pod) (flowplane_clusters{stalled="true"}) > 0
         labels: {severity: warning}
@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The region {{ $labels.region }} is {{ $value | humanizePercentage }} full.
-          runbook: docs/operating.md#regions
+          runbook: docs/admin/operating.md#regions
       - alert: FlowplaneReconciliationOverdue
         expr: max without (instance, pod) (flowplane_turns_overdue_seconds) > 120
         labels: {severity: critical}

@@ -31,6 +31,6 @@ fi
 # A restore works in the database postgres and in a new one. This runs at each start, because older volumes lack the rule.
 rule="host all flowplane_owner all scram-sha-256"
 grep --quiet --line-regexp "$rule" "$made/pg_hba.conf" || echo "$rule" >>"$made/pg_hba.conf"
-# The log must not contain the data of failed statements (docs/install-server.md).
+# The log must not contain the data of failed statements (docs/admin/install-server.md).
 exec postgres -D "$made" -c listen_addresses='*' -c unix_socket_directories=/run/postgresql \
   -c log_min_error_statement=panic -c log_error_verbosity=terse -c shared_buffers=32MB

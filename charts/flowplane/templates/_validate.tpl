@@ -12,7 +12,7 @@
 {{- end -}}
 {{- end -}}
 {{- if regexMatch "^$|(^|/)camunda/zeebe$" .Values.region.engineImage -}}
-{{- fail "region.engineImage: is required, and the previous default camunda/zeebe is not supported. Build engine/Containerfile and set its repository; see docs/kubernetes.md." -}}
+{{- fail "region.engineImage: is required, and the previous default camunda/zeebe is not supported. Build engine/Containerfile and set its repository; see docs/admin/kubernetes.md." -}}
 {{- end -}}
 {{- include "shared.validateRepository" (dict "repository" .Values.image.repository "at" "image.repository" "advice" "Use image.tag or image.digest for those.") -}}
 {{- include "shared.validateRepository" (dict "repository" .Values.region.engineImage "at" "region.engineImage" "advice" "Each cluster's release is its tag.") -}}

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
-# docs/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
+# docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
 BACKUP_FORMAT: Final = 3
 # What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64

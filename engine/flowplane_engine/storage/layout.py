@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 LAYOUT_FILE: Final = "layout.json"
-# The highest data format that this release reads. docs/engine.md lists them.
+# The highest data format that this release reads. docs/admin/engine.md lists them.
 FORMAT: Final = LATEST_FORMAT
 # The node that runs the cluster's view. It is never removed.
 VIEW_NODE: Final = 0

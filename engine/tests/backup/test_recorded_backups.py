@@ -13,7 +13,7 @@ from tests.node.process import ROOT, NodeProcess
 
 @pytest.mark.parametrize("version", range(1, BACKUP_FORMAT + 1))
 def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
-    assert f"| {version} | `{FIRST_COMMITS[version]}` |" in (ROOT.parent / "docs" / "engine.md").read_text()
+    assert f"| {version} | `{FIRST_COMMITS[version]}` |" in (ROOT.parent / "docs/admin/engine.md").read_text()
     with tarfile.open(archive_of(version)) as archive:
         for member in archive:
             prefix.write(member.name, archive.extractfile(member).read())

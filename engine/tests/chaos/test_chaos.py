@@ -1,4 +1,4 @@
-"""The promises of docs/engine.md hold under faults. A failed run leaves its history and logs in its folder."""
+"""The promises of docs/build/guarantees.md hold under faults. A failed run leaves its history and logs."""
 
 import os
 import subprocess

@@ -32,7 +32,7 @@ from tests.node.process import ROOT, NodeProcess
 from tests.rest.client import Rest
 from tests.view.client import ViewClient
 
-# The commit that first wrote each data format. docs/engine.md has the same list.
+# The commit that first wrote each data format. docs/admin/engine.md has the same list.
 FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)

@@ -10,7 +10,7 @@ from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
 from tests.formats.recorded import check_out, leave_orders
 from tests.node.process import NodeProcess
 
-# The commit that first wrote each backup format. docs/engine.md has the same list.
+# The commit that first wrote each backup format. docs/admin/engine.md has the same list.
 FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7"}
 
 

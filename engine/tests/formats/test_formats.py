@@ -45,7 +45,7 @@ def unpack(version, folder):
 
 
 def test_every_format_has_a_recording_and_a_commit_in_the_manual():
-    manual = (ROOT.parent / "docs" / "engine.md").read_text()
+    manual = (ROOT.parent / "docs/admin/engine.md").read_text()
 
     assert list(FIRST_COMMITS) == list(range(1, FORMAT + 1))
     for version, commit in FIRST_COMMITS.items():

@@ -201,6 +201,6 @@ def test_no_json_makes_a_route_fail_unexpectedly(rest):
 
 
 def test_the_manual_names_every_route():
-    manual = (ROOT.parent / "docs" / "engine-rest.md").read_text()
+    manual = (ROOT.parent / "docs/reference/engine-routes.md").read_text()
 
     assert [route for route in ROUTES if f"`{route}`" not in manual] == []

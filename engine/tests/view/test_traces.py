@@ -48,7 +48,7 @@ def create_export(client, url, sampling=1, **destination):
 
 def run_sample(node, url):
     """Run the Python program of the docs."""
-    (program,) = re.findall("```python\n(.*?)```", (ROOT.parent / "docs" / "traces.md").read_text(), re.DOTALL)
+    (program,) = re.findall("```python\n(.*?)```", (ROOT.parent / "docs/integrate/traces.md").read_text(), re.DOTALL)
     settings = {"ZEEBE_ADDRESS": f"127.0.0.1:{node.port}", "OTEL_EXPORTER_OTLP_ENDPOINT": url}
     settings |= {"OTEL_SERVICE_NAME": "shop", "PATH": os.environ["PATH"]}
     result = subprocess.run([sys.executable, "-c", program], env=settings, capture_output=True, text=True, check=False)
