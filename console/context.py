@@ -17,6 +17,7 @@ from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
 from billing.selectors.arrears import load_arrears_notice
+from console.manual.topics import help_url
 from console.navigation import Link, account_links, organization_links
 from console.times import zone_named
 from provisioning import selectors as fleet
@@ -56,6 +57,12 @@ class PageFrame:
         """The organization's pages that the user's role can access."""
         match = self._request.resolver_match
         return organization_links(self.actor, match.url_name or "" if match and match.namespace == "console" else "")
+
+    @property
+    def help_url(self) -> str:
+        """The page of the manual that explains this one."""
+        match = self._request.resolver_match
+        return help_url(match.url_name or "" if match else "")
 
     @property
     def account_links(self) -> Sequence[Link]:

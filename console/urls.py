@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.billing import urls as billing
+from console.manual.views import manual
 from console.monitors import urls as monitors
 from console.notifications import views as notifications
 from console.views import (
@@ -38,6 +39,7 @@ urlpatterns = [
     path("invitations/<str:token>/accept", account.invitation_accept, name="invitation_accept"),
     path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
+    path("manual/<path:name>", manual, name="manual"),
     path("find", finder.find, name="find"),
     path("notifications", notifications.notification_list, name="notifications"),
     path("notifications/read", notifications.notifications_read, name="notifications_read"),

@@ -19,7 +19,7 @@ _RUN_AXE = """async () => {
   const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
   return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
 }"""
-_ID = re.compile(r"(?<=/invitations/).+|(?<=/confirm-email/).+|[0-9a-f-]{36}|(?<=/)\d+(?=/|$)")
+_ID = re.compile(r"(?<=/invitations/).+|(?<=/manual/).+|(?<=/confirm-email/).+|[0-9a-f-]{36}|(?<=/)\d+(?=/|$)")
 
 
 def kind_of(url: str) -> str:

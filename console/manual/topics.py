@@ -1,0 +1,42 @@
+"""Which page of the manual explains which page of the console."""
+
+from __future__ import annotations
+
+from django.urls import reverse
+
+from console.manual.pages import INDEX
+
+# A page of the manual, and how the URL names that it explains begin. The longest beginning wins.
+TOPICS = {
+    "docs/admin/former-engines.md": ("cluster_stop-former", "cluster_delete-former", "cluster_start-on-new"),
+    "docs/billing/budgets.md": ("budget", "cluster_sleep"),
+    "docs/billing/invoices.md": ("invoice", "billing_details"),
+    "docs/billing/payments.md": ("billing_pay", "billing_card"),
+    "docs/billing/prices.md": ("billing_prices",),
+    "docs/billing/usage.md": ("usage",),
+    "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
+    "docs/build/encrypted-variables.md": ("view_decoder",),
+    "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
+    "docs/integrate/events.md": ("view_received_events",),
+    "docs/integrate/exports.md": ("view_export",),
+    "docs/integrate/kafka.md": ("view_source",),
+    "docs/run/alerts.md": ("view_alert", "view_webhook", "view_delivery"),
+    "docs/run/api.md": ("api_",),
+    "docs/run/backups.md": ("backup", "cluster_back", "cluster_schedule"),
+    "docs/run/backups.md#point-in-time-recovery": ("archive", "cluster_archive", "point_in_time", "time_restore"),
+    "docs/run/changing-a-cluster.md": ("cluster", "operation"),
+    "docs/run/comparison.md": ("view_monitor_comparison", "view_monitor_model"),
+    "docs/run/console.md": ("clusters", "find", "notifications"),
+    "docs/run/monitors.md": ("view_monitor",),
+    "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
+    "docs/run/view.md": ("view_",),
+    "docs/run/view.md#what-is-stuck": ("view_attention",),
+    "docs/start/tutorial.md": ("cluster_new", "organization_new"),
+}
+
+
+def help_url(url_name: str) -> str:
+    """Return the address of the page that explains a console page, or of the index."""
+    matches = [(len(start), page) for page, starts in TOPICS.items() for start in starts if url_name.startswith(start)]
+    name, mark, anchor = max(matches, default=(0, INDEX))[1].partition("#")
+    return reverse("console:manual", args=[name]) + mark + anchor

@@ -1,0 +1,47 @@
+"""The console serves the manual, and each page links to its part of it."""
+
+import re
+from urllib.parse import urldefrag, urljoin
+
+import pytest
+from django.test import Client
+
+from console import urls
+from console.manual.topics import TOPICS, help_url
+
+URL_NAMES = {pattern.name for pattern in urls.urlpatterns}
+
+
+def test_every_link_and_picture_opens_without_a_session_or_a_database():
+    client, bodies, pending = Client(), {}, [help_url(name) for name in URL_NAMES]
+    while pending:
+        path, anchor = urldefrag(pending.pop())
+        if path not in bodies:
+            response = client.get(path)
+            assert response.status_code == 200, path
+            bodies[path] = response.text if path.endswith(".md") else ""
+            pending += {urljoin(path, link) for link in re.findall(r'(?:href|src)="(?!/|http)(.+?)"', bodies[path])}
+        assert not anchor or f'id="{anchor}"' in bodies[path], (path, anchor)
+    assert {"/manual/docs/runbook.md", "/manual/docs/images/system.svg"} <= bodies.keys()
+
+
+def test_every_page_has_a_topic_and_every_topic_a_page():
+    assert {name for name in URL_NAMES if help_url(name) == help_url("")} == {
+        "home",
+        "mailbox",
+        "manual",
+        "session_end",
+    }
+    starts = [start for each in TOPICS.values() for start in each]
+    assert [start for start in starts if not any(name.startswith(start) for name in URL_NAMES)] == []
+
+
+def test_help_leads_to_the_topic_and_sends_no_referrer(browser, alice):
+    link = re.search(r'<a [^>]*id="help".*?>', browser(alice).get("/members").text)[0]
+    assert 'href="/manual/docs/run/roles.md"' in link
+    assert 'rel="noreferrer"' in link
+
+
+@pytest.mark.parametrize("name", ["manage.py", "docs/../manage.py", "charts/flowplane/values.yaml", "docs", "%00"])
+def test_no_other_file_is_served(client, db, name):
+    assert client.get(f"/manual/{name}").status_code == 404
