@@ -9,7 +9,7 @@ from urllib.parse import unquote
 import pytest
 
 from console.samples import SAMPLES
-from embedded.setup import VENV
+from embedded.setup import CHECKOUT, VENV
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -25,6 +25,10 @@ def connect_page(stack):
     assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
     yield customer.press(f"{cluster}/connect")
     customer.wait_for_operation(customer.api("DELETE", f"{cluster}?purge=true"))
+
+
+def downloads_of(connect_page):
+    return dict(re.findall(r'download="([^"]*)" href="data:application/octet-stream,([^"]*)"', connect_page))
 
 
 def shell(script, folder, environment, seconds):
@@ -44,7 +48,7 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
     shown = {
         key: html.unescape(text) for key, text in re.findall(r'<pre id="(.*?)".*?>(.*?)</pre>', connect_page, re.S)
     }
-    downloads = dict(re.findall(r'download="([^"]*)" href="data:application/octet-stream,([^"]*)"', connect_page))
+    downloads = downloads_of(connect_page)
     for name in ("cluster.env", "greet.bpmn"):
         (tmp_path / name).write_text(unquote(downloads[name]))
     for source in sample.sources:
@@ -61,3 +65,15 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
     result = shell(load + start, tmp_path, bare, 180)
     assert "Hello, Ada!" in result.stdout
     assert "Traceback" not in result.stderr
+
+
+def test_the_tutorial_prints_what_its_comments_say(connect_page, tmp_path):
+    for name in ("cluster.env", "greet.bpmn", "greet.py"):
+        (tmp_path / name).write_text(unquote(downloads_of(connect_page)[name]))
+    install, *steps = re.findall(r"```sh\n(.*?)```", (CHECKOUT / "docs/start/tutorial.md").read_text(), re.S)
+    # The cases above that install a client run these same commands.
+    assert install.strip() == SAMPLES[0].install
+
+    script = "".join(steps)
+    result = shell(script, tmp_path, {"PATH": f"{VENV}/bin:{os.environ['PATH']}", "HOME": str(tmp_path)}, 180)
+    assert result.stdout.splitlines() == re.findall(r"^# (.+)", script, re.M)
