@@ -1,11 +1,11 @@
 # Every target first sets up what it needs. Later runs reuse that setup.
 # Settings: FLOWPLANE_HOME (state), FLOWPLANE_CACHE (downloads), and the ports FLOWPLANE_WEB_PORT,
-# FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT. Tests only: FLOWPLANE_TEST_KUBECONFIG (docs/testing.md).
+# FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT. Tests only: FLOWPLANE_TEST_KUBECONFIG (docs/develop/testing.md).
 
 ifeq ($(OS),Windows_NT)
-$(error Flowplane needs Linux: run it in WSL 2. README.md shows how, under 'macOS and Windows')
+$(error Flowplane needs Linux: run it in WSL 2. docs/start/demo.md shows how, under 'macOS and Windows')
 else ifneq ($(shell uname -s),Linux)
-$(error Flowplane needs Linux: run it in a Linux container. README.md shows how, under 'macOS and Windows')
+$(error Flowplane needs Linux: run it in a Linux container. docs/start/demo.md shows how, under 'macOS and Windows')
 endif
 
 PYTHON ?= python3
@@ -17,6 +17,7 @@ PYTEST := $(BIN)/python -m tools.testbench -- $(BIN)/python -m pytest
 # With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the testbed.
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST)
 RUN_SUITES := exec $(BIN)/python -m tests.runner
+MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine $(BIN)/python -m tools.manual
 COVERAGE := $(BIN)/python -m coverage
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
@@ -28,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo
-.PHONY: testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
+.PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
@@ -77,7 +78,7 @@ setup:
 setup-%:
 	@$(SETUP) $*
 
-check: setup-check ## Check formatting, lint, types, import contracts, workflows, and missing or unsafe migrations
+check: setup-check ## Check formatting, lint, types, import contracts, workflows, migrations and the manual
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(EMBEDDED) detached -- $(BIN)/mypy
@@ -86,6 +87,13 @@ check: setup-check ## Check formatting, lint, types, import contracts, workflows
 	$(BIN)/actionlint .github/workflows/*.yml
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
 	$(PYTEST) --quiet tests/architecture/test_migrations.py
+	$(MANUAL) --check
+
+docs: setup-development ## Generate docs/reference from the code, and build the manual's site into build/manual/site
+	$(MANUAL)
+
+docs-serve: docs ## Serve that site on loopback until Ctrl-C (PORT=8000)
+	@exec $(BIN)/python -m http.server --bind 127.0.0.1 --directory build/manual/site $(or $(PORT),8000)
 
 test: setup-development ## Run the quick tests, on real servers and engines (ARGS='-k name': selected control plane tests of any suite)
 ifdef ARGS

@@ -31,6 +31,7 @@ class Environment:
     def __init__(self, variables: Mapping[str, str]) -> None:
         self._variables = {name: value for name, value in variables.items() if name.startswith(PREFIX)}
         self._known: set[str] = set()
+        self.defaults: dict[str, object] = {}  # of all that was read, for the manual's reference
 
     @overload
     def text(self, name: str) -> str: ...
@@ -40,6 +41,7 @@ class Environment:
         """Return the variable's text. Without a default, it must be set and not empty."""
         variable, file_variable = PREFIX + name, f"{PREFIX}{name}_FILE"
         self._known |= {variable, file_variable}
+        self.defaults.setdefault(name, default)
         if variable in self._variables and file_variable in self._variables:
             raise ImproperlyConfigured(f"{variable} and {file_variable} are both set. Remove one of them.")
         if file_variable in self._variables:
@@ -147,6 +149,7 @@ class Environment:
         """Accept obsolete settings and return those that are set. Their values and files are never read."""
         variables = {variable for name in names for variable in (PREFIX + name, f"{PREFIX}{name}_FILE")}
         self._known |= variables
+        self.defaults |= dict.fromkeys(names)
         return sorted(variables & self._variables.keys())
 
     def refuse_unknown(self) -> None:

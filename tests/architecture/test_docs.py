@@ -1,16 +1,19 @@
-"""The manual's links lead somewhere, and its reference is complete."""
+"""The manual's links lead somewhere, and it stays short. `make check` compares its reference with the code."""
 
 import re
 from pathlib import Path
 
 import pytest
 
-from config import settings
+from console.manual.pages import INDEX, anchor_of, find_linked_files, read_contents
 from tests.sources import list_sources
+from tools.manual.site import build_site
 
 ROOT = Path(__file__).parents[2]
 FILES = list_sources(ROOT)
 PAGES = [name for name in FILES if name.endswith(".md")]
+# Decision records say why something was built, and are no part of the manual.
+MANUAL = [name for name in PAGES if name.startswith("docs/") and not name.startswith("docs/adr/")]
 
 
 def prose_of(page):
@@ -23,7 +26,7 @@ def leads_somewhere(folder, target, page=None):
     if not anchor or not file.exists():
         return file.exists()
     headings = re.findall(r"^#+ (.+)$", prose_of(file), re.MULTILINE)
-    return anchor in {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return anchor in {anchor_of(heading) for heading in headings}
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -34,7 +37,8 @@ def test_links_lead_to_a_file_and_heading(name):
 
 
 def test_pages_that_code_and_charts_name_exist():
-    sources = [name for name in FILES if not name.startswith("tests/") and not name.endswith((".png", ".md", ".xz"))]
+    with_invented_pages = ("tests/tooling/test_passes.py", "tests/architecture/test_docs.py")
+    sources = [name for name in FILES if name not in with_invented_pages and not name.endswith((".png", ".xz"))]
     named = {
         link
         for name in sources
@@ -44,13 +48,24 @@ def test_pages_that_code_and_charts_name_exist():
     assert [link for link in named if not leads_somewhere(ROOT, link)] == []
 
 
-def test_the_readme_lists_every_page():
-    listed = set(re.findall(r"\]\((docs/[\w-]+\.md)\)", (ROOT / "README.md").read_text()))
-    assert listed == {f"docs/{page.name}" for page in (ROOT / "docs").glob("*.md")}
+def test_the_index_lists_every_page():
+    listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
+    assert set(MANUAL) - listed == {INDEX}
+    assert {name for name in FILES if name.startswith("docs/adr/")} <= find_linked_files(ROOT)
 
 
-def test_the_reference_names_exactly_the_settings_that_are_read():
-    text = (ROOT / "docs/settings.md").read_text()
-    cells = [*re.findall(r"^\| (`.*?) \|", text, re.MULTILINE), text.partition("## Without effect")[2]]
-    named = {f"FLOWPLANE_{name}" for cell in cells for name in re.findall(r"`([A-Z0-9_]+)`", cell)}
-    assert named | {f"{name}_FILE" for name in named} == settings.env._known
+def test_the_written_pages_stay_short():
+    """Words count as for `wc -w`, with code and the bars of tables."""
+    texts = {name: (ROOT / name).read_text() for name in MANUAL}
+    words = {name: len(text.split()) for name, text in texts.items() if not text.startswith("<!-- Generated")}
+    assert sum(words.values()) <= 45_000
+    assert words["docs/admin/performance.md"] <= 1_500
+
+
+@pytest.mark.parametrize(("link", "is_built"), [("page.md#page", True), ("page.md#gone", False), ("gone.md", False)])
+@pytest.mark.product
+def test_a_broken_link_fails_the_site(tmp_path, link, is_built):
+    (tmp_path / "docs").mkdir()
+    (tmp_path / INDEX).write_text(f"# Index\n\n[A link]({link})\n")
+    (tmp_path / "docs/page.md").write_text("# Page\n")
+    assert (build_site(tmp_path, tmp_path / "out") == 0) is is_built

@@ -1,0 +1,84 @@
+"""The engine's BPMN elements, options and REST routes, from the tables that it runs on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import groupby
+
+from flowplane_engine.bpmn import elements, events
+from flowplane_engine.node import settings
+from flowplane_engine.rest.service import ROUTES
+
+from tools.manual.markup import code, plain, table
+
+_MEANINGS = {
+    "task": "completes at once",
+    "manualTask": "completes at once",
+    "serviceTask": "creates a job of the type in `zeebe:taskDefinition`",
+    "sendTask": "creates a job, like a service task",
+    "businessRuleTask": "evaluates [a decision](../build/modelling.md#decisions), or creates a job",
+    "userTask": "waits for [a person](../build/engine-rest.md#user-tasks)",
+    "scriptTask": "evaluates the FEEL in `zeebe:script`, or creates a job",
+    "receiveTask": "waits for a message",
+    "callActivity": "runs the latest version of the process in `zeebe:calledElement`",
+    "subProcess": "runs its content. With `triggeredByEvent`, it is an event subprocess",
+    "adHocSubProcess": "runs [chosen elements](../build/modelling.md#ad-hoc-subprocesses)",
+    "exclusiveGateway": "takes the first flow whose condition holds, or the default",
+    "inclusiveGateway": "takes every flow whose condition holds, and joins the tokens that can still arrive",
+    "parallelGateway": "takes all flows, and joins a token from each",
+    "eventBasedGateway": "takes the flow whose event occurs first",
+}
+
+
+def describe_elements() -> Iterator[str]:
+    """Yield the page of BPMN elements."""
+    positions = events._ALLOWED
+    yield "# BPMN elements"
+    yield "[Modelling](../build/modelling.md) explains the details of their behaviour."
+    yield "## Activities and gateways"
+    yield table(("element", "does"), ((code(k), _MEANINGS[k]) for k in elements.BEHAVIORS if k not in positions))
+    yield f"Activities can be multi-instance. Subprocesses nest up to {elements.MAX_NESTED_SUBPROCESSES} deep."
+    yield "## Events"
+    yield table(
+        ("event", *(name.removesuffix("Event").removeprefix("intermediate").lower() for name in positions)),
+        (
+            (kind or "none", *("✓" if kind in kinds else "" for kinds in positions.values()))
+            for kind in sorted(set().union(*positions.values()))
+        ),
+    )
+    yield "Errors and escalations start only event subprocesses. A thrown message is a job for a worker."
+    yield "## Rejected at deployment"
+    rejected = [
+        "any other activity or gateway, and standard loops",
+        *events._NOT_YET_SUPPORTED.values(),
+        *elements._UNSUPPORTED_EXTENSIONS.values(),
+        *(f"`{name}` other than `{value}`" for name, value in elements._SUPPORTED_VALUES.items()),
+    ]
+    yield "\n".join(f"- {text}" for text in rejected)
+
+
+def describe_options() -> Iterator[str]:
+    """Yield the page of command-line options."""
+    parser = settings._make_parser({})
+    yield "# Engine options"
+    yield f"[`flowplane-engine`](../admin/engine.md): {parser.description}"
+    yield table(
+        ("option", "value", "meaning (default)"),
+        (
+            (code(each.option_strings[-1]), code(each.metavar) if each.metavar else "", plain(each.help % vars(each)))
+            for each in parser._actions
+            if each.help
+        ),
+    )
+
+
+def describe_routes() -> Iterator[str]:
+    """Yield the page of the routes below /v2."""
+
+    def resource_of(route: str) -> str:
+        return route.split("/")[1].replace("-", " ")
+
+    yield "# Engine REST routes"
+    yield "These are below `/v2` at [a cluster's endpoint](../build/engine-rest.md). Deleting a resource gets 501."
+    groups = groupby(sorted(ROUTES, key=resource_of), resource_of)
+    yield table(("resource", "routes"), ((resource, code(*routes)) for resource, routes in groups))

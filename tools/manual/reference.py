@@ -1,0 +1,25 @@
+"""The list of generated pages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tools.manual import engine, errors, feel, rest, settings
+
+NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
+PAGES = {
+    "bpmn.md": engine.describe_elements,
+    "engine-options.md": engine.describe_options,
+    "engine-routes.md": engine.describe_routes,
+    "errors.md": errors.describe_errors,
+    "feel.md": feel.describe_functions,
+    "rest-api.md": rest.describe_routes,
+    "rest-schemas.md": rest.describe_schemas,
+    "settings.md": settings.describe_settings,
+}
+
+
+def find_outdated(folder: Path) -> dict[Path, str]:
+    """Return the right text of each page that is missing from the folder, or differs."""
+    texts = {folder / name: "\n\n".join(filter(None, [NOTICE, *describe()])) + "\n" for name, describe in PAGES.items()}
+    return {path: text for path, text in texts.items() if not path.exists() or path.read_text("utf-8") != text}
