@@ -17,10 +17,9 @@ def contracts() -> list[Layers]:
 
 
 def diagram() -> list[Layers]:
-    """Return the chains of arrows in the document's first diagram, in order."""
-    drawing = re.search(r"```text\n(.*?)```", (ROOT / "docs/develop/architecture.md").read_text(), re.DOTALL)
-    assert drawing, "docs/develop/architecture.md has no diagram"
-    chains = re.sub(r"\s*->\s*", " -> ", drawing[1]).split("\n")
+    """Return the chains of arrows in the document's diagrams, in order."""
+    drawings = re.findall(r"```text\n(.*?)```", (ROOT / "docs/develop/architecture.md").read_text(), re.DOTALL)
+    chains = re.sub(r"\s*->\s*", " -> ", "".join(drawings)).split("\n")
     return [[_names(link) for link in chain.split(" -> ")] for chain in chains if " -> " in chain]
 
 

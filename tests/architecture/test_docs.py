@@ -48,6 +48,14 @@ def test_pages_that_code_and_charts_name_exist():
     assert [link for link in named if not leads_somewhere(ROOT, link)] == []
 
 
+@pytest.mark.parametrize("page", ["architecture", "how-to-add"])
+def test_paths_that_developers_are_sent_to_exist(page):
+    paths = re.findall(r"`(\w+/[\w./-]*)`", prose_of(ROOT / f"docs/develop/{page}.md"))
+    folders = (ROOT, ROOT / "engine/flowplane_engine")
+    assert paths
+    assert [path for path in paths if not any((folder / path).exists() for folder in folders)] == []
+
+
 def test_the_index_lists_every_page():
     listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
     assert set(MANUAL) - listed == {INDEX}

@@ -11,7 +11,7 @@ PRODUCT = ("billing", "common", "config", "console", "provisioning", "tenants")
 FOLDERS = (*PRODUCT, "charts", "docs", "embedded", "engine", "examples", "flowplane", "tests", "tools")
 SUFFIXES = {".py", ".html", ".txt", ".md", ".yaml", ".tpl", ".json", ".js", ".css", ".sql", ".service", ".go"}
 # Migrations, generated files, caches, and the files that list avoided words.
-EXEMPT = r"/migrations/|/golden|/build/|/\.|rest-schemas|external_names|test_vocabulary"
+EXEMPT = r"/migrations/|/golden|(?<!docs)/build/|/\.|rest-schemas|external_names|test_vocabulary"
 
 # A pattern to avoid -> the word to use.
 PREFERRED = {
