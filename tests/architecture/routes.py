@@ -9,6 +9,8 @@ from typing import Any
 
 from django.urls import URLPattern, URLResolver, get_resolver
 
+# The manual is public, and reads no database.
+MANUAL_ROUTE = "/manual/<path:name>"
 _PARAMETER = re.compile(r"<(?:\w+:)?(\w+)>")
 _API_METHODS = ("get", "post", "put", "patch", "delete")
 

@@ -20,7 +20,7 @@ from provisioning.policy import format_instant
 from tenants.models import AuditEvent
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
-from tests.architecture.routes import Route, all_routes
+from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
@@ -105,7 +105,7 @@ FORMS: dict[str, dict[str, Any]] = {
 def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
     exempt = (*WITHOUT_EVENT, *ACCEPTING, *PAYING)
-    routes = [route for route in all_routes(prefix) if route.pattern not in exempt]
+    routes = [route for route in all_routes(prefix) if route.pattern not in (*exempt, MANUAL_ROUTE)]
     return [
         (method, route)
         for route in sorted(routes, key=lambda route: route.pattern)

@@ -18,7 +18,7 @@ from provisioning import services
 from tenants.roles import VIEW_SCOPES
 from tenants.scoping import OrganizationQuerySet
 from tests.architecture.conftest import TenantResources, fingerprint_rows, rolled_back
-from tests.architecture.routes import Route, all_routes
+from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
 from tests.conftest import RestClient, WebClient
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_user
@@ -66,7 +66,9 @@ def with_parameters(prefix: str) -> list[Route]:
     return [
         route
         for route in all_routes(prefix)
-        if route.parameters and route.pattern not in TOKEN_ROUTES and not route.pattern.startswith(THIRD_PARTY_PREFIXES)
+        if route.parameters
+        and route.pattern not in (*TOKEN_ROUTES, MANUAL_ROUTE)
+        and not route.pattern.startswith(THIRD_PARTY_PREFIXES)
     ]
 
 
