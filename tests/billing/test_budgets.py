@@ -12,7 +12,7 @@ from billing.enums import Meter
 from billing.models import BillingAccount, Budget, ClosedPeriod
 from billing.selectors.budgets import get_budget, list_organizations_over_budget
 from billing.selectors.simulations import simulate_last_month
-from billing.services import budget_evaluation, budgets, folding
+from billing.services import budget_evaluation, budgets, rollup
 from common.errors import Conflict, NotPermitted
 from tenants import mail
 from tenants.models import AuditEvent, OutgoingMail
@@ -142,7 +142,7 @@ def test_the_simulation_counts_what_earlier_suspensions_save(alice, resource, is
     make_budget(alice, *thresholds, amount=4800, now=NOVEMBER.until)
     if is_folded:
         ClosedPeriod.objects.update_or_create(month=NOVEMBER.month, defaults={"final_at": NOVEMBER.until})
-        folding.fold_period(period=NOVEMBER)
+        rollup.fold_period(period=NOVEMBER)
 
     result = simulate_last_month(get_budget(alice.actor), [resource.pk], NOVEMBER.until)
 

@@ -18,8 +18,8 @@ from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.selectors.months import load_months
 from billing.services.corrections import issue_credit_note
-from billing.services.folding import fold_final_periods
 from billing.services.invoices import run_invoices
+from billing.services.rollup import fold_final_periods
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.scoping import scope

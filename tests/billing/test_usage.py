@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from billing.enums import Meter
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, UsageSpan
-from billing.services import folding
+from billing.services import rollup
 from tests.billing.histories import PERIODS, TIME_ZONES, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
 from tools.bench.billing_storage import measure_cluster_year_bytes
@@ -45,7 +45,7 @@ def add_naively(organization, since, until, *, by_day):
 
 def fold(period):
     ClosedPeriod.objects.create(month=period.month, final_at=Now())
-    folding.fold_final_periods()
+    rollup.fold_final_periods()
 
 
 @with_database
@@ -77,13 +77,13 @@ def test_folding_leaves_one_row_a_meter_and_the_open_span(acorn):
     for hour in range(48):
         make_count(resource, NOVEMBER.since + hour * HOUR, 2)
     ClosedPeriod.objects.create(month=NOVEMBER.month)
-    folding.fold_final_periods()
+    rollup.fold_final_periods()
     assert not FoldedUsage.objects.exists(), "the period is not final yet"
 
     ClosedPeriod.objects.update(final_at=Now())
-    assert folding.has_due()
-    folding.fold_final_periods()
-    folding.fold_period(period=NOVEMBER)
+    assert rollup.has_due()
+    rollup.fold_final_periods()
+    rollup.fold_period(period=NOVEMBER)
 
     assert sorted(FoldedUsage.objects.values_list("meter", "quantities")) == [
         ("instances", [48, 48]),
@@ -91,7 +91,7 @@ def test_folding_leaves_one_row_a_meter_and_the_open_span(acorn):
     ]
     assert list(UsageSpan.objects.values_list("since", "until")) == [(NOVEMBER.until, None)]
     assert not InstanceCount.objects.exists()
-    assert not folding.has_due()
+    assert not rollup.has_due()
 
 
 def test_a_day_with_a_change_of_prices_keeps_both_its_parts(acorn):

@@ -9,7 +9,7 @@ from django.db.models.functions import Now
 
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, LateCount, Resource
 from billing.pricing.counts import Reading, hour_of
-from billing.services import folding
+from billing.services import rollup
 from billing.services.periods import close_period
 from billing.services.readings import record_reading
 from embedded.http_client import wait_for
@@ -75,6 +75,6 @@ def test_several_clocks_fold_a_period_once(committed):
         make_count(resource, period.since, 4)
     ClosedPeriod.objects.create(month=period.month, final_at=Now())
 
-    race([folding.fold_final_periods] * 4)
+    race([rollup.fold_final_periods] * 4)
 
     assert sorted(FoldedUsage.objects.values_list("quantities", flat=True)) == [[4]] * 5 + [[86_400] * 30] * 5

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from flowplane_engine.contract.requests import Refused
-from flowplane_engine.queries.diagram.parts import Box
 from flowplane_engine.queries.diagram.routes import MAX_PARTS, draw
+from flowplane_engine.queries.diagram.shapes import Box
 from tests.bpmn import build as b
 
 ORDER = (Path(__file__).parents[3] / "examples/order_fulfilment/order_fulfilment.bpmn").read_bytes()

@@ -13,7 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
-from billing.services import arrears, backup_storage, collection, folding, invoice_mails, invoices, receivables
+from billing.services import arrears, backup_storage, collection, invoice_mails, invoices, receivables, rollup
 from common import pulse
 from provisioning.reconciler.periodic import (
     DuePoller,
@@ -71,7 +71,7 @@ class Command(BaseCommand):
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
-            (FOLDING_EVERY_SECONDS, BackgroundTask(folding.fold_final_periods, is_due=_may_fold)),
+            (FOLDING_EVERY_SECONDS, BackgroundTask(rollup.fold_final_periods, is_due=_may_fold)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
@@ -131,7 +131,7 @@ def _run_invoices() -> None:
 
 
 def _may_fold() -> bool:
-    return folding.has_due() and not stale_database.is_stale()
+    return rollup.has_due() and not stale_database.is_stale()
 
 
 def review_receivables() -> None:

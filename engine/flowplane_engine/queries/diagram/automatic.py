@@ -6,11 +6,11 @@ from itertools import accumulate, count
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.queries.diagram.parts import Box, Diagram, list_nodes, make_edge, make_shape
+from flowplane_engine.queries.diagram.shapes import Box, Diagram, list_nodes, make_edge, make_shape
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
-    from flowplane_engine.queries.diagram.parts import Point
+    from flowplane_engine.queries.diagram.shapes import Point
 
 # A column and a row.
 _Cell: TypeAlias = tuple[int, int]

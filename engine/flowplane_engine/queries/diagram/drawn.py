@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.queries.diagram.parts import SCOPES, Box, Diagram, list_nodes, make_edge, make_shape
+from flowplane_engine.queries.diagram.shapes import SCOPES, Box, Diagram, list_nodes, make_edge, make_shape
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
-    from flowplane_engine.queries.diagram.parts import Point, Shape
+    from flowplane_engine.queries.diagram.shapes import Point, Shape
 
 _DI: Final = "{http://www.omg.org/spec/BPMN/20100524/DI}"
 _MAX_COORDINATE: Final = 100_000

@@ -11,7 +11,7 @@ from flowplane_engine.contract.routes import Router
 from flowplane_engine.queries import schemas
 from flowplane_engine.queries.diagram.automatic import lay_out
 from flowplane_engine.queries.diagram.drawn import read_layout
-from flowplane_engine.queries.diagram.parts import SCOPES, list_nodes
+from flowplane_engine.queries.diagram.shapes import SCOPES, list_nodes
 from flowplane_engine.queries.request import ViewRequest, not_found
 
 if TYPE_CHECKING:
