@@ -21,6 +21,7 @@ from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseF
 from provisioning.admin.impacts import describe_availability, on_clusters
 from provisioning.domain.enums import RegionState, label_of
 from provisioning.domain.placement import KUBERNETES_CAP, format_minute
+from provisioning.domain.releases import CURRENT_RELEASE
 from provisioning.models import Channel, Cluster, Region, Release, Size
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
@@ -233,6 +234,10 @@ class ReleaseAdmin(CatalogueAdmin):
     list_display = ("version", "upgrades_from", "rolls_from", "downgrades_to", "available")
     list_filter = ("is_offered",)
     available = yes_or_no("is_offered", "available")
+
+    def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
+        """Protect the current release. `bootstrap` would take it for a new one, and make it the channels' default."""
+        return (obj is None or obj.pk != CURRENT_RELEASE) and super().has_delete_permission(request, obj)
 
     def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
         """Name the clusters that run the release or are offered it, and the regions that lack it."""

@@ -144,3 +144,10 @@ def test_a_channel_cannot_lose_its_default_release(site):
 def test_bootstrap_rejects_invalid_domains():
     with pytest.raises(CommandError, match="--region-domain: Give a DNS name"):
         call_command("bootstrap", kubernetes_region="new", region_domain="https://a.example/")
+
+
+def test_the_current_release_cannot_be_deleted_even_if_nothing_uses_it(site):
+    release = Release.objects.get(pk=CURRENT_RELEASE)
+    Channel.objects.update(default_release="1.6.0")
+    release.channels.clear()
+    assert delete(site, release) == 403
