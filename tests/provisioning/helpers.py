@@ -115,13 +115,14 @@ CATALOGUE_MIGRATIONS = (
 
 
 def migrate_catalogue(*names: str) -> None:
-    """Run the catalogue's data migrations again, or only the named ones, and then add later releases."""
+    """Run the catalogue's data migrations again and add later releases, or run only the named ones."""
     loader = MigrationLoader(None)
     for name in names or CATALOGUE_MIGRATIONS:
         historical_apps = loader.project_state(("provisioning", name)).apps
         for step in import_module(f"provisioning.migrations.{name}").Migration.operations:
             step.code(historical_apps, None)
-    add_releases(RELEASES)
+    if not names:
+        add_releases(RELEASES)
 
 
 def reconcile_repeatedly(cluster: Cluster, times: int = 12) -> None:

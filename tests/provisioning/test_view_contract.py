@@ -5,6 +5,7 @@ from dataclasses import replace
 from django.urls import path
 from drf_spectacular.generators import SchemaGenerator
 
+from console.workflows.export_forms import FORMS
 from provisioning.api.view.proxy import make_proxy
 from provisioning.domain.releases import RELEASES
 from provisioning.workflows.audit_rules import RULES
@@ -28,3 +29,7 @@ def test_a_read_route_needs_nothing_but_its_entry(monkeypatch):
     assert operation["operationId"] == "list_deadlines"
     assert "cursor" in [parameter["name"] for parameter in operation["parameters"]]
     assert "ViewTimerPageAnswer" in str(operation["responses"]["200"])
+
+
+def test_the_console_has_a_form_for_each_kind_of_export():
+    assert {form.kind for form in FORMS.values()} == ROUTES["create_export"].kinds.keys()

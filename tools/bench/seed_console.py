@@ -30,6 +30,7 @@ from billing.enums import BudgetAction, BudgetBasis  # noqa: E402
 from billing.pricing.periods import Period  # noqa: E402
 from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
 from billing.services import budgets, corrections, drafts  # noqa: E402
+from console.manual.pages import INDEX  # noqa: E402
 from console.urls import urlpatterns  # noqa: E402
 from provisioning.models import Backup, Operation  # noqa: E402
 from provisioning.services import access  # noqa: E402
@@ -123,6 +124,7 @@ def _paths(values: Mapping[str, object], api_values: Mapping[str, object]) -> di
         route = "/" + re.sub(r"<.*?>", "ID", str(pattern.pattern))
         if not _LEFT_OUT.search(route):
             given = {**values, **api_values} if route.startswith("/api-credentials") else values
+            given = {"name": INDEX, **given}
             arguments = {name: given[name] for name in pattern.pattern.converters}
             paths[route] = reverse(f"console:{pattern.name}", kwargs=arguments)
     return paths

@@ -6,6 +6,8 @@ from typing import Any
 
 import psycopg
 
+from provisioning.domain.releases import CURRENT_RELEASE
+
 # Each cluster gets an organization with an owner, three operations of four steps, twenty audit events and two
 # credentials. Ids and digests are hashes, so that rows compress as poorly as real ones.
 FILL = """
@@ -41,10 +43,10 @@ SELECT cluster, 'orders', 'prod', 1, at, 'running', false, 3, 3,
         'message', 'All partitions are healthy.', 'observed_generation', 3, 'last_transition_at', at))
      FROM unnest(ARRAY['Accepted', 'Applied', 'Available', 'UpToDate', 'Stalled', 'Deleting']) AS kind),
     true, cluster || '.local.flowplane.localhost:26500', '', now(), now() + interval '1 day', 40, 0, 0,
-    cluster, organization, 'local', 'small', 'stable', '1.7.0' FROM seed;
+    cluster, organization, 'local', 'small', 'stable', '<release>' FROM seed;
 INSERT INTO provisioning_operation (id, kind, state, changes, spec_generation, actor_kind, actor_label, created_at,
     started_at, finished_at, error_code, error_message, attempts, cluster_id, organization_id)
-SELECT md5(n || ' operation ' || i)::uuid, 'create', 'succeeded', '{"release": [null, "1.7.0"]}', i, 'person',
+SELECT md5(n || ' operation ' || i)::uuid, 'create', 'succeeded', '{"release": [null, "<release>"]}', i, 'person',
     'person-' || n || '@example.com', at, at, at + interval '5 seconds', '', '', 1, cluster, organization
 FROM seed, generate_series(1, 3) AS i;
 INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,
@@ -59,7 +61,7 @@ SELECT md5(n || ' event ' || i)::uuid, at, 'person', person::text, 'person-' || 
     md5(n || ' request ' || i), 'cluster.update_requested', 'cluster', cluster::text,
     '{"name": ["orders", "orders"], "is_protected": [false, true]}', organization
 FROM seed, generate_series(1, 20) AS i;
-"""
+""".replace("<release>", CURRENT_RELEASE)
 
 
 def fill(connection: psycopg.Connection[Any], clusters: int) -> None:

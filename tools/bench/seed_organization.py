@@ -8,6 +8,8 @@ from uuid import UUID
 
 import psycopg
 
+from provisioning.domain.releases import CURRENT_RELEASE
+
 # Clusters are like those of `tools.bench.seed_installation`, with one operation and one tested backup, because the list
 # queries both. Another 10 % belong to other organizations, a hundred each. Foreign key checks are disabled, because
 # they would take most of the time.
@@ -36,18 +38,18 @@ SELECT cluster, 'orders-' || n, 'prod', 1, at, 'running', false, 3, 3,
      FROM (VALUES ('Accepted', 'True'), ('Applied', 'True'), ('Available', 'True'), ('UpToDate', 'True'),
         ('Stalled', 'False'), ('Deleting', 'False')) AS fact (kind, status)),
     true, cluster || '.local.flowplane.localhost:26500', '', now(), now() + interval '1 day', 40, 0, 0,
-    cluster, organization, 'local', 'small', 'stable', '1.7.0' FROM seed;
+    cluster, organization, 'local', 'small', 'stable', '<release>' FROM seed;
 
 INSERT INTO provisioning_operation (id, kind, state, changes, spec_generation, actor_kind, actor_label, created_at,
     started_at, finished_at, error_code, error_message, attempts, cluster_id, organization_id)
-SELECT md5('operation ' || cluster)::uuid, 'create', 'succeeded', '{"release": [null, "1.7.0"]}', 3, 'person',
+SELECT md5('operation ' || cluster)::uuid, 'create', 'succeeded', '{"release": [null, "<release>"]}', 3, 'person',
     'person@example.com', at, at, at + interval '5 seconds', '', '', 1, cluster, organization FROM seed;
 
 INSERT INTO provisioning_backup (id, number, reason, state, "brokers", partitions, replication_factor, created_at,
     finished_at, error_message, verified_at, recovery_seconds, loss_seconds, cluster_id, organization_id, release_id)
 SELECT md5('backup ' || cluster)::uuid, 1, 'asked_for', 'completed', 1, 1, 1, at, at + interval '2 seconds', '',
-    at + interval '1 hour', 21.5, 3600, cluster, organization, '1.7.0' FROM seed;
-"""
+    at + interval '1 hour', 21.5, 3600, cluster, organization, '<release>' FROM seed;
+""".replace("<release>", CURRENT_RELEASE)
 
 
 def fill(connection: psycopg.Connection[Any], organization: UUID, rows: int) -> tuple[float, float]:

@@ -14,7 +14,7 @@ HOUR, YEAR = 3600, 365 * 24 * 3600
 PROGRAM = """
 import pathlib, sys
 from flowplane_engine.__main__ import main
-from flowplane_engine.node import clock
+from flowplane_engine.support import clock
 file, wall, steady = pathlib.Path(sys.argv.pop(1)), clock.read_wall_ms, clock.read_steady_ms
 offsets = [0, 0]
 def read_wall():
