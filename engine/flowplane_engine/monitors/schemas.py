@@ -41,8 +41,8 @@ class MonitorProgress(TypedDict):
 class LeftOut(TypedDict):
     """What belongs to a monitor, but is in none of its cases."""
 
-    keyless_event_count: int
-    keyless_instance_count: int
+    keyless_event_count: Annotated[int, about("The events without a business key.")]
+    keyless_instance_count: Annotated[int, about("The instances without one.")]
     excess_event_count: int
     truncated_case_count: int
 
@@ -173,7 +173,7 @@ class CaseStep(TypedDict):
     """An outside event or an element in a case."""
 
     system: str
-    wait_ms: int | None
+    wait_ms: Annotated[int | None, about("The time since the step before.")]
     instance_key: str | None
     activity: StepActivity
     time: datetime

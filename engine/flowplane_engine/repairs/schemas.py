@@ -58,7 +58,7 @@ class Repair(TypedDict):
     id: int
     type: str
     state: str
-    requested_by: str
+    requested_by: Annotated[str, about("Who started it. Flowplane gives the member or credential.")]
     created_at: datetime
     stopped_at: datetime | None
     pending_count: int

@@ -154,7 +154,7 @@ class PreviewSchema(ResponseSchema):
     waits_for = serializers.CharField(
         allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
     )
-    interrupts_engine = serializers.BooleanField()
+    interrupts_engine = serializers.BooleanField(help_text="Whether clients are disconnected meanwhile.")
     warnings = serializers.ListField(
         child=serializers.CharField(), help_text="What the change deletes, leaves unguarded, or does not bring back."
     )
