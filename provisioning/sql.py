@@ -260,7 +260,7 @@ def histories_statement(limit: int) -> str:
 
 
 def history_statement(limit: int, organization: str = "%(organization_id)s") -> str:
-    """Return SQL that reads the kinds and durations of an organization's recent steps; see `selectors.paces_of`."""
+    """Return SQL that reads the kinds and durations of an organization's recent steps, for `baselines_of`."""
     return f"""
         SELECT kind, finished_at - started_at FROM provisioning_operationstep
         WHERE organization_id = {organization} AND state = 'done' AND started_at IS NOT NULL

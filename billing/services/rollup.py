@@ -33,18 +33,18 @@ def has_due() -> bool:
     return _select_due().exists()
 
 
-def fold_final_periods() -> None:
+def roll_up_final_periods() -> None:
     """Fold every final period. Several processes may do this at once, and each may be cut off at any point."""
     for month in _select_due().order_by("month").values_list("month", flat=True):
-        fold_period(period=Period(month))
+        roll_up_period(period=Period(month))
 
 
-def fold_period(*, period: Period) -> None:
+def roll_up_period(*, period: Period) -> None:
     """Fold a final period, and mark it if no resource was left out."""
     unfolded = _select_unfolded(period)
     resource_ids = list(unfolded.order_by("organization_id").values_list("pk", flat=True))
     for start in range(0, len(resource_ids), BATCH):
-        _fold_batch(period, resource_ids[start : start + BATCH])
+        _roll_up_batch(period, resource_ids[start : start + BATCH])
     if not unfolded.exists():
         _select_due().filter(month=period.month).update(folded_at=Now())
 
@@ -64,7 +64,7 @@ def _select_unfolded(period: Period) -> QuerySet[Resource]:
 
 
 @transaction.atomic
-def _fold_batch(period: Period, resource_ids: Sequence[UUID]) -> None:
+def _roll_up_batch(period: Period, resource_ids: Sequence[UUID]) -> None:
     """Fold these resources. One that is being written is left to the next run, because waiting could deadlock."""
     locked = Resource.objects.filter(pk__in=resource_ids).select_for_update(no_key=True, skip_locked=True)
     # A second query, because another process may have folded them just before the lock.

@@ -1,4 +1,4 @@
-"""Judge whether an operation is progressing, slow, stuck, or waiting for a person. Pure."""
+"""Tell whether an operation is progressing, slow, stuck, or waiting for a person. Pure."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Verdict(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class Baseline:
     """A step's usual duration in seconds: the median and the 95th percentile."""
 
     median: float
@@ -29,23 +29,23 @@ class Pace:
 
 # Used until there is enough history. These are generous estimates for a machine with two busy cores. The network limits
 # an image pull, and the amount of data limits a node's start.
-PRIORS: dict[StepKind, Pace] = {
-    StepKind.PREPARE_RELEASE: Pace(median=40.0, p95=180.0),
-    StepKind.START_ENGINE: Pace(median=1.0, p95=5.0),
-    StepKind.AWAIT_HEALTHY: Pace(median=1.0, p95=30.0),
-    StepKind.STOP_ENGINE: Pace(median=1.0, p95=10.0),
-    StepKind.TAKE_BACKUP: Pace(median=3.0, p95=60.0),
-    StepKind.RESTORE_DATA: Pace(median=10.0, p95=120.0),
-    StepKind.ROLLING_RESTART: Pace(median=40.0, p95=180.0),
-    StepKind.RESCALE: Pace(median=5.0, p95=60.0),
-    StepKind.RETIRE_NODES: Pace(median=4.0, p95=15.0),
-    StepKind.REBALANCE: Pace(median=0.5, p95=5.0),
-    StepKind.DISCARD_PREVIOUS: Pace(median=0.5, p95=5.0),
-    StepKind.REMOVE: Pace(median=2.0, p95=10.0),
-    StepKind.FINISH_DELETION: Pace(median=0.5, p95=5.0),
-    StepKind.STOP_FORMER: Pace(median=5.0, p95=35.0),
-    StepKind.DELETE_FORMER: Pace(median=2.0, p95=30.0),
-    StepKind.REPAIR_DRIFT: Pace(median=0.5, p95=5.0),
+PRIORS: dict[StepKind, Baseline] = {
+    StepKind.PREPARE_RELEASE: Baseline(median=40.0, p95=180.0),
+    StepKind.START_ENGINE: Baseline(median=1.0, p95=5.0),
+    StepKind.AWAIT_HEALTHY: Baseline(median=1.0, p95=30.0),
+    StepKind.STOP_ENGINE: Baseline(median=1.0, p95=10.0),
+    StepKind.TAKE_BACKUP: Baseline(median=3.0, p95=60.0),
+    StepKind.RESTORE_DATA: Baseline(median=10.0, p95=120.0),
+    StepKind.ROLLING_RESTART: Baseline(median=40.0, p95=180.0),
+    StepKind.RESCALE: Baseline(median=5.0, p95=60.0),
+    StepKind.RETIRE_NODES: Baseline(median=4.0, p95=15.0),
+    StepKind.REBALANCE: Baseline(median=0.5, p95=5.0),
+    StepKind.DISCARD_PREVIOUS: Baseline(median=0.5, p95=5.0),
+    StepKind.REMOVE: Baseline(median=2.0, p95=10.0),
+    StepKind.FINISH_DELETION: Baseline(median=0.5, p95=5.0),
+    StepKind.STOP_FORMER: Baseline(median=5.0, p95=35.0),
+    StepKind.DELETE_FORMER: Baseline(median=2.0, p95=30.0),
+    StepKind.REPAIR_DRIFT: Baseline(median=0.5, p95=5.0),
 }
 
 # With fewer samples than this, the priors are more reliable.
@@ -67,21 +67,21 @@ REPEATING_STEPS = frozenset(
 STUCK_FACTOR = 4.0
 
 
-def pace_of(step: StepKind, history_seconds: Sequence[float]) -> Pace | None:
-    """Return the pace from the history, or the prior. None for a step that only waits for a date."""
+def baseline_of(step: StepKind, history_seconds: Sequence[float]) -> Baseline | None:
+    """Return the baseline from the history, or the prior. None for a step that only waits for a date."""
     if step is StepKind.UNDO_WINDOW:
         return None
     if len(history_seconds) < MIN_HISTORY:
         return PRIORS[step]
     ordered = sorted(history_seconds)
-    return Pace(median=ordered[len(ordered) // 2], p95=ordered[min(len(ordered) - 1, int(len(ordered) * 0.95))])
+    return Baseline(median=ordered[len(ordered) // 2], p95=ordered[min(len(ordered) - 1, int(len(ordered) * 0.95))])
 
 
-def judge(
+def evaluate(
     state: OperationState,
     *,
     step_seconds: float,
-    pace: Pace | None,
+    baseline: Baseline | None,
     error_code: str = "",
     attempts: int = 0,
     can_free_capacity: bool = False,
@@ -100,16 +100,16 @@ def judge(
         return Verdict.NEEDS_YOU if error_code == "no_capacity" and can_free_capacity else Verdict.NEEDS_US
     if state is OperationState.FAILED:
         return Verdict.NEEDS_US
-    if pace is None:
+    if baseline is None:
         return Verdict.PROGRESSING
-    if step_seconds > STUCK_FACTOR * pace.p95 or attempts > 3:
+    if step_seconds > STUCK_FACTOR * baseline.p95 or attempts > 3:
         return Verdict.STUCK
-    return Verdict.SLOW if step_seconds > pace.p95 else Verdict.PROGRESSING
+    return Verdict.SLOW if step_seconds > baseline.p95 else Verdict.PROGRESSING
 
 
-def percent_done(paces: Sequence[Pace | None], *, finished: int, step_seconds: float) -> int:
+def percent_done(baselines: Sequence[Baseline | None], *, finished: int, step_seconds: float) -> int:
     """Estimate progress from the usual step durations, 0 to 99. The caller reports 100 on success."""
-    weights = [pace.median if pace else 0.0 for pace in paces]
+    weights = [baseline.median if baseline else 0.0 for baseline in baselines]
     total = sum(weights)
     if not total:
         return 0

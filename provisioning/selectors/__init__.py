@@ -32,10 +32,10 @@ from provisioning.selectors.notices import announcements
 from provisioning.selectors.operations import (
     OperationDetail,
     StepDetail,
+    baselines_of,
     operation,
     operations_across_organizations,
     operations_of,
-    paces_of,
 )
 from provisioning.selectors.options import Catalogue, catalogue, downgrades_of, regions, sizes_for, sizes_on_new_engine
 from provisioning.selectors.reconcile_input import (
@@ -67,6 +67,7 @@ __all__ = [
     "archive_source",
     "backup",
     "backups_of",
+    "baselines_of",
     "build_reconcile_input",
     "catalogue",
     "cluster",
@@ -90,7 +91,6 @@ __all__ = [
     "operation_situation_of",
     "operations_across_organizations",
     "operations_of",
-    "paces_of",
     "phase_of",
     "point_in_time",
     "ref_of",

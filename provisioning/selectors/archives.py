@@ -24,7 +24,7 @@ from provisioning.domain.situation import Situation
 from provisioning.errors import BackupNotUsable
 from provisioning.models import Cluster
 from provisioning.policy import TimeProblem
-from provisioning.selectors.nodes import ask_any_node
+from provisioning.selectors.nodes import query_any_node
 from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT
@@ -156,7 +156,7 @@ def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> Restor
     situation = source.situation
     if not supports(situation.release, Feature.ARCHIVE_STATUS) or not situation.is_available or situation.rollout:
         return None
-    if not (ends := (ask_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
+    if not (ends := (query_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
         return None
     with open_archive(source) as archive:
         return archive.extend_last(at, ends=ends)

@@ -19,7 +19,7 @@ from tenants.actor import Actor
 _TIMEOUTS = RequestTimeouts(connect=2.0, read=2.0)
 
 
-def ask_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | None:
+def query_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | None:
     """Return the answer, or None if the engine gives none. One statement."""
     authority = trust.read_certificates(settings.CA_CERT_FILE)
     if not (row.endpoint_grpc and row.lifecycle == Lifecycle.RUNNING and authority):

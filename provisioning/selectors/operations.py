@@ -131,8 +131,8 @@ def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> S
     if cluster_id is not None:
         rows = rows.filter(cluster_id=cluster_id)
     found = slice_newest_first(rows, page)
-    paces = _paces(actor.organization, found.items)
-    return Slice([_operation_detail(row, list(row.steps.all()), paces) for row in found.items], found.next_cursor)
+    baselines = _baselines(actor.organization, found.items)
+    return Slice([_operation_detail(row, list(row.steps.all()), baselines) for row in found.items], found.next_cursor)
 
 
 def operations_matching(actor: Actor, condition: Q, *, limit: int) -> list[OperationDetail]:
@@ -140,8 +140,8 @@ def operations_matching(actor: Actor, condition: Q, *, limit: int) -> list[Opera
     actor.require(Permission.CLUSTERS_READ)
     rows = _with_steps(Operation.objects.for_organization(actor.organization)).filter(condition)
     found = list(rows.order_by("-created_at")[:limit])
-    paces = _paces(actor.organization, found)
-    return [_operation_detail(row, list(row.steps.all()), paces) for row in found]
+    baselines = _baselines(actor.organization, found)
+    return [_operation_detail(row, list(row.steps.all()), baselines) for row in found]
 
 
 def operation(actor: Actor, operation_id: UUID) -> OperationDetail:
@@ -158,7 +158,7 @@ def operation(actor: Actor, operation_id: UUID) -> OperationDetail:
     row = _build_operation(values)
     found = sql.fetch_all(_steps_statement(), parameters)
     steps = [cast(OperationStep, sql.read_instance(OperationStep, iter(step))) for step in found]
-    return _operation_detail(row, steps, _paces(actor.organization, [row]))
+    return _operation_detail(row, steps, _baselines(actor.organization, [row]))
 
 
 def operations_across_organizations(rows: QuerySet[Operation]) -> list[OperationDetail]:
@@ -170,22 +170,24 @@ def operations_across_organizations(rows: QuerySet[Operation]) -> list[Operation
         for owner, kind, duration in sql.fetch_all(histories, {"organization_ids": busy}):
             seconds[owner, kind].append(duration.total_seconds())
     owners = {row.organization_id for row in found}
-    paces = {owner: {kind: verdicts.pace_of(kind, seconds[owner, kind]) for kind in StepKind} for owner in owners}
-    return [_operation_detail(row, list(row.steps.all()), paces[row.organization_id]) for row in found]
+    baselines = {
+        owner: {kind: verdicts.baseline_of(kind, seconds[owner, kind]) for kind in StepKind} for owner in owners
+    }
+    return [_operation_detail(row, list(row.steps.all()), baselines[row.organization_id]) for row in found]
 
 
-def paces_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Pace | None]:
+def baselines_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Baseline | None]:
     """Return this organization's usual duration of each kind of step, falling back to the priors. One query."""
     seconds: dict[StepKind, list[float]] = defaultdict(list)
     history = sql.history_statement(HISTORY_ROWS)
     for kind, duration in sql.fetch_all(history, {"organization_id": organization_id}):
         seconds[StepKind(kind)].append(duration.total_seconds())
-    return {kind: verdicts.pace_of(kind, seconds[kind]) for kind in StepKind}
+    return {kind: verdicts.baseline_of(kind, seconds[kind]) for kind in StepKind}
 
 
-def _paces(organization_id: UUID, operations: Iterable[Operation]) -> Mapping[StepKind, verdicts.Pace | None]:
+def _baselines(organization_id: UUID, operations: Iterable[Operation]) -> Mapping[StepKind, verdicts.Baseline | None]:
     """Return the paces. Query the history only if an operation is open."""
-    return paces_of(organization_id) if any(row.state in OPEN_STATES for row in operations) else verdicts.PRIORS
+    return baselines_of(organization_id) if any(row.state in OPEN_STATES for row in operations) else verdicts.PRIORS
 
 
 @cache
@@ -238,7 +240,7 @@ def _step_detail(step: OperationStep, now: datetime) -> StepDetail:
 
 
 def _operation_detail(
-    row: Operation, step_rows: Sequence[OperationStep], paces: Mapping[StepKind, verdicts.Pace | None]
+    row: Operation, step_rows: Sequence[OperationStep], baselines: Mapping[StepKind, verdicts.Baseline | None]
 ) -> OperationDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     now: datetime = annotated.now
@@ -247,7 +249,7 @@ def _operation_detail(
     current = next((step for step in steps if step.state in (StepState.RUNNING, StepState.FAILED)), None)
     finished = sum(step.state in PASSED_STEPS for step in steps)
     running_seconds = (current.seconds or 0.0) if current else (now - row.created_at).total_seconds()
-    pace = paces.get(current.kind) if current else verdicts.Pace(median=1.0, p95=10.0)
+    baseline = baselines.get(current.kind) if current else verdicts.Baseline(median=1.0, p95=10.0)
     return OperationDetail(
         id=row.pk,
         cluster_id=row.cluster_id,
@@ -258,10 +260,10 @@ def _operation_detail(
         changes=row.changes,
         deletion_report=row.deletion_report,
         state=state,
-        verdict=verdicts.judge(
+        verdict=verdicts.evaluate(
             state,
             step_seconds=running_seconds,
-            pace=pace,
+            baseline=baseline,
             error_code=row.error_code,
             attempts=current.attempts if current and current.kind not in verdicts.REPEATING_STEPS else 0,
             can_free_capacity=annotated.can_free_capacity,
@@ -270,7 +272,7 @@ def _operation_detail(
         if state is OperationState.SUCCEEDED
         else verdicts.percent_done(
             # Skipped steps do not count towards progress.
-            [None if step.state is StepState.SKIPPED else paces.get(step.kind) for step in steps],
+            [None if step.state is StepState.SKIPPED else baselines.get(step.kind) for step in steps],
             finished=finished,
             step_seconds=running_seconds,
         ),

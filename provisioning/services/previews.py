@@ -103,8 +103,8 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         )
     if not steps and not operation.changes:
         return Preview((), {}, is_reversible=True)
-    usual = read.paces_of(operation.organization_id)
-    paces = [usual[step] for step in steps]
+    usual = read.baselines_of(operation.organization_id)
+    baselines = [usual[step] for step in steps]
     is_archiving = operation.cluster.archive_days > 0
     how_to_undo = describe_undo(
         kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
@@ -119,7 +119,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         is_reversible=can_undo,
         is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
-        expected_seconds=sum(pace.median for pace in paces if pace),
+        expected_seconds=sum(baseline.median for baseline in baselines if baseline),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
         cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),

@@ -10,7 +10,7 @@ from billing.selectors.invoices import sum_credit_notes
 from billing.selectors.statements import compute_statements
 from billing.services import corrections
 from billing.services.invoices import DRAFT_DELAY, run_invoices
-from billing.services.rollup import fold_final_periods
+from billing.services.rollup import roll_up_final_periods
 from common.errors import Conflict, InvalidRequest
 from tenants.actor import SYSTEM
 from tests.billing.invoice_rows import (
@@ -103,7 +103,7 @@ def test_late_instances_of_a_folded_month_get_its_trial_and_what_is_left_of_its_
     for begins in hours:
         make_count(orders, begins, 300)
     assert invoice_month(NOVEMBER).net == 300
-    fold_final_periods()
+    roll_up_final_periods()
     assert not InstanceCount.objects.exists()
 
     for begins in hours:

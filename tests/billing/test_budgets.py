@@ -142,7 +142,7 @@ def test_the_simulation_counts_what_earlier_suspensions_save(alice, resource, is
     make_budget(alice, *thresholds, amount=4800, now=NOVEMBER.until)
     if is_folded:
         ClosedPeriod.objects.update_or_create(month=NOVEMBER.month, defaults={"final_at": NOVEMBER.until})
-        rollup.fold_period(period=NOVEMBER)
+        rollup.roll_up_period(period=NOVEMBER)
 
     result = simulate_last_month(get_budget(alice.actor), [resource.pk], NOVEMBER.until)
 

@@ -19,7 +19,7 @@ from billing.pricing.periods import Period
 from billing.selectors.months import load_months
 from billing.services.corrections import issue_credit_note
 from billing.services.invoices import run_invoices
-from billing.services.rollup import fold_final_periods
+from billing.services.rollup import roll_up_final_periods
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.scoping import scope
@@ -108,7 +108,7 @@ def test_preview_draft_and_final_invoice_agree_everywhere(alice, browser, api, s
     run_invoices(now=period.until + timedelta(days=1))
     draft = check_month(console, rest, site, period)
     run_invoices(now=period.until + timedelta(days=9))
-    fold_final_periods()
+    roll_up_final_periods()
     final = check_month(console, rest, site, period)
 
     assert preview | {"invoice_id": final["invoice_id"]} == draft == final

@@ -45,7 +45,7 @@ def add_naively(organization, since, until, *, by_day):
 
 def fold(period):
     ClosedPeriod.objects.create(month=period.month, final_at=Now())
-    rollup.fold_final_periods()
+    rollup.roll_up_final_periods()
 
 
 @with_database
@@ -77,13 +77,13 @@ def test_folding_leaves_one_row_a_meter_and_the_open_span(acorn):
     for hour in range(48):
         make_count(resource, NOVEMBER.since + hour * HOUR, 2)
     ClosedPeriod.objects.create(month=NOVEMBER.month)
-    rollup.fold_final_periods()
+    rollup.roll_up_final_periods()
     assert not FoldedUsage.objects.exists(), "the period is not final yet"
 
     ClosedPeriod.objects.update(final_at=Now())
     assert rollup.has_due()
-    rollup.fold_final_periods()
-    rollup.fold_period(period=NOVEMBER)
+    rollup.roll_up_final_periods()
+    rollup.roll_up_period(period=NOVEMBER)
 
     assert sorted(FoldedUsage.objects.values_list("meter", "quantities")) == [
         ("instances", [48, 48]),

@@ -37,7 +37,7 @@ def region(db: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     """An in-memory region with the slug `pretend`."""
     fake = FakeRegion()
     # Its endpoints do not exist.
-    monkeypatch.setattr(archives, "ask_any_node", lambda *_: {"archived_ends": fake.archived_ends})
+    monkeypatch.setattr(archives, "query_any_node", lambda *_: {"archived_ends": fake.archived_ends})
     executor.BACKENDS["pretend"] = lambda _slug: fake
     executor.backend_of.cache_clear()
     Region.objects.create(slug="pretend", name="Pretend", backend="pretend", domain="pretend.example")

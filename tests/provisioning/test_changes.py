@@ -110,7 +110,7 @@ def test_incremental_removal_is_not_stuck_after_many_attempts(
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
     # Only the attempt count is under test. On a busy machine, the elapsed time alone could give a "slow" verdict.
-    monkeypatch.setattr(verdicts, "PRIORS", dict.fromkeys(verdicts.PRIORS, verdicts.Pace(median=600.0, p95=600.0)))
+    monkeypatch.setattr(verdicts, "PRIORS", dict.fromkeys(verdicts.PRIORS, verdicts.Baseline(median=600.0, p95=600.0)))
     change(actor=alice.actor, cluster_id=cluster.pk, **arguments)
     reconcile_until_idle(cluster)
     operation = latest_operation(cluster, alice)

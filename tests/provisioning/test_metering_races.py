@@ -75,6 +75,6 @@ def test_several_clocks_fold_a_period_once(committed):
         make_count(resource, period.since, 4)
     ClosedPeriod.objects.create(month=period.month, final_at=Now())
 
-    race([rollup.fold_final_periods] * 4)
+    race([rollup.roll_up_final_periods] * 4)
 
     assert sorted(FoldedUsage.objects.values_list("quantities", flat=True)) == [[4]] * 5 + [[86_400] * 30] * 5

@@ -15,7 +15,7 @@ from django.test.utils import CaptureQueriesContext
 from provisioning import planner, reconciler, selectors, services, workqueue
 from provisioning.domain.enums import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
 from provisioning.domain.spec import ObservedCluster, ObservedNode, ReleaseState
-from provisioning.domain.verdicts import PRIORS, Pace, Verdict
+from provisioning.domain.verdicts import PRIORS, Baseline, Verdict
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
 from tests.factories import Person
@@ -69,7 +69,7 @@ def test_a_skipped_step_does_not_count_as_progress(
     alice: Person, cluster: Cluster, region: FakeRegion, monkeypatch
 ) -> None:
     # Long enough that the time which this test takes does not count.
-    monkeypatch.setitem(PRIORS, StepKind.AWAIT_HEALTHY, Pace(median=30.0, p95=60.0))
+    monkeypatch.setitem(PRIORS, StepKind.AWAIT_HEALTHY, Baseline(median=30.0, p95=60.0))
     region.slow, region.release = True, ReleaseState.READY
     reconciler.reconcile_once(cluster.pk)
     operation = latest_operation(cluster, alice)

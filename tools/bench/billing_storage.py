@@ -14,7 +14,7 @@ from billing.enums import Meter
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, InstanceCounter, Resource, UsageSpan
 from billing.pricing.counts import HighWaterMarks, hour_of
 from billing.pricing.periods import Period
-from billing.services.rollup import fold_period
+from billing.services.rollup import roll_up_period
 from tenants.models import Organization
 
 # Long ago, so that no other rows lie in these periods.
@@ -41,7 +41,7 @@ def measure_cluster_year_bytes(clusters: int = 20) -> int:
         resources = [_use_for_a_year() for _ in range(clusters)]
         for period in PERIODS:
             ClosedPeriod.objects.create(month=period.month, final_at=Now())
-            fold_period(period=period)
+            roll_up_period(period=period)
         if any(model.objects.filter(resource__in=resources).exists() for model in FOLDED):
             raise RuntimeError("Folding has left spans or counts behind.")
         grown = _measure_bytes(*KEPT) - before

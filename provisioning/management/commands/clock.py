@@ -46,7 +46,7 @@ INVOICES_EVERY_SECONDS = 60.0
 RECEIVABLES_EVERY_SECONDS = 30.0
 PAYMENTS_EVERY_SECONDS = 2.0
 STORE_USAGE_EVERY_SECONDS = 30.0
-FOLDING_EVERY_SECONDS = 300.0
+ROLLUP_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
@@ -71,7 +71,7 @@ class Command(BaseCommand):
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
-            (FOLDING_EVERY_SECONDS, BackgroundTask(rollup.fold_final_periods, is_due=_may_fold)),
+            (ROLLUP_EVERY_SECONDS, BackgroundTask(rollup.roll_up_final_periods, is_due=_may_roll_up)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
@@ -130,7 +130,7 @@ def _run_invoices() -> None:
     invoices.run_invoices(now=database_now())
 
 
-def _may_fold() -> bool:
+def _may_roll_up() -> bool:
     return rollup.has_due() and not stale_database.is_stale()
 
 

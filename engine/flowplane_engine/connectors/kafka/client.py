@@ -60,7 +60,7 @@ class KafkaClient:
         """
         if time.monotonic() < self._fresh_until and not is_forced:
             return
-        response = await self._ask_any(TopicsRequest(self._topics, may_create=may_create))
+        response = await self._request_any(TopicsRequest(self._topics, may_create=may_create))
         topics = list(read_topics(response))
         by_id = {node: (host, port) for node, host, port, *_ in response.brokers}
         leaders = {
@@ -94,7 +94,7 @@ class KafkaClient:
                 groups[leader][partition] = value
         return groups
 
-    async def _ask_any(self, request: object) -> Any:
+    async def _request_any(self, request: object) -> Any:
         failures = []
         for server in list(self._servers):
             try:

@@ -93,7 +93,7 @@ class Producer(KafkaClient):
     async def _register(self, topic: str) -> tuple[int, int]:
         for seconds in _LOADING_PAUSES:
             await asyncio.sleep(seconds)
-            response = await self._ask_any(InitProducerIdRequest(None, 0))
+            response = await self._request_any(InitProducerIdRequest(None, 0))
             if response.error_code != _LOADING:
                 break
         check_code(response.error_code, topic)
