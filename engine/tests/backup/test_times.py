@@ -144,7 +144,7 @@ def test_a_store_that_refuses_is_reported_and_does_not_fill_the_disk(tmp_path, p
 
 
 def test_a_chain_that_has_outgrown_its_snapshots_is_followed_by_another_without_a_gap(tmp_path, prefix):
-    program = with_limit("backup.taking", "MIN_CHAIN_LOG_BYTES", 10_000)
+    program = with_limit("backup.writer", "MIN_CHAIN_LOG_BYTES", 10_000)
     with NodeProcess(tmp_path / "data", *prefix.options, *RARELY, program=program) as node:
         node.deploy()
         node.wait_until(prefix.points)
