@@ -19,20 +19,17 @@ from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import (
     DeletionLimitReached,
     Fenced,
-    FormerEngineRestarted,
 )
 from provisioning.executor import ActionResult
 from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
-    DeleteFormerData,
     DiscardPrevious,
     RemoveCluster,
     StopEngine,
-    StopFormerEngine,
     Wait,
 )
-from provisioning.reconciler import delays, metering, observing, results
+from provisioning.reconciler import delays, former, metering, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
@@ -50,8 +47,8 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     inputs = read.build_reconcile_input(row)
     if inputs.situation.is_observe_only:
         # Never act, whatever the desired state. If the region fails, users see the last observation with its age.
-        former = observing.observe_former_engine(row)
-        services.record_former_observation(inputs, former, due_in_seconds=delays.former_engine_seconds(row.region))
+        engine = observing.observe_former_engine(row)
+        services.record_former_observation(inputs, engine, due_in_seconds=delays.former_engine_seconds(row.region))
         return False
     reconcile_id, started = uuid.uuid4().hex, time.monotonic()
     result = (
@@ -116,7 +113,7 @@ def _check_and_act(
     inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, action: Action
 ) -> ReconcileResult:
     policy.enforce(policy.action_refusal(action, inputs.with_observed(observed)))
-    _check_former_engine_stopped(inputs.row, backend, action)
+    former.check_stopped(inputs.row, backend, action)
     if waits_for := _reserve_for_restart(action, backend, inputs):
         return ReconcileResult(observed, action, waits_for=waits_for, due_in_seconds=delays.WAITING_SECONDS)
     if isinstance(action, DiscardPrevious):
@@ -126,7 +123,6 @@ def _check_and_act(
         if action.step not in inputs.attempts.tried_steps:
             services.record_deletion_report(inputs, backend.list_resources(inputs.row.pk))
     action_result = _act(action, backend, inputs, observed)
-    is_former_done = action_result is ActionResult.COMPLETED and isinstance(action, StopFormerEngine | DeleteFormerData)
     executed = action_result is not ActionResult.NONE
     return ReconcileResult(
         observed,
@@ -134,7 +130,7 @@ def _check_and_act(
         executed=executed,
         waits_for=results.waiting_message(action, observed),
         due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
-        former=backend.former.observe(inputs.row.pk) if is_former_done else None,
+        former=former.observe_if_done(inputs.row, backend, action, action_result),
     )
 
 
@@ -177,14 +173,6 @@ def _act(
         services.record_action()
     metering.read_before(action, inputs, backend, observed)
     return executor.execute(action, backend, inputs.desired, fencing_token=inputs.row.fencing_token)
-
-
-def _check_former_engine_stopped(row: Cluster, backend: ClusterBackend, action: Action) -> None:
-    """Refuse to delete the data of a former engine that is running again. The owner did not request a stop."""
-    if not isinstance(action, DeleteFormerData) or row.release.is_managed or row.lifecycle == Lifecycle.DELETED:
-        return
-    if backend.former.observe(row.pk).is_running:
-        raise FormerEngineRestarted("The former engine is running again, so nothing was deleted. Stop it first.")
 
 
 def _check_deletion_limit(inputs: read.ReconcileInput) -> None:

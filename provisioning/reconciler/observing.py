@@ -10,17 +10,15 @@ from provisioning import executor, planner, policy
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.former import FormerEngine
-from provisioning.domain.enums import FormerState, OperationKind
-from provisioning.domain.spec import Lifecycle, ObservedCluster
+from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import (
     Unmanaged,
 )
 from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
-    DeleteFormerData,
-    StopFormerEngine,
 )
+from provisioning.reconciler import former
 from provisioning.reconciler.circuit_breaker import RegionBreaker
 
 _breaker = RegionBreaker()
@@ -59,26 +57,9 @@ def observe_former_engine(row: Cluster) -> FormerEngine | None:
 
 
 def _observe(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedCluster:
-    """Observe Flowplane's own engine. A cluster has none until its former engine is stopped and it has moved."""
-    row = inputs.row
-    if row.former_engine_state == FormerState.STOPPING:
-        return ObservedCluster(exists=True, waits_for="The former engine is stopping.")
-    if row.release.is_managed:
-        return backend.observe(inputs.desired)
-    is_removed = inputs.desired.lifecycle is Lifecycle.DELETED and row.former_engine_state != FormerState.DELETING
-    return ObservedCluster(exists=not is_removed or bool(backend.list_resources(row.pk)))
+    return former.observe_instead(inputs, backend) or backend.observe(inputs.desired)
 
 
 def next_action(inputs: read.ReconcileInput, observed: ObservedCluster) -> Action | None:
-    """Return the planner's action, unless the owner's request for the former engine comes first."""
-    row = inputs.row
-    if row.former_engine_state == FormerState.STOPPING:
-        return StopFormerEngine()
-    action = planner.next_action(inputs.desired, observed)
-    if row.former_engine_state != FormerState.DELETING:
-        return action
-    # The first attempt precedes the new engine, which may need the disk space. A slow deletion must not delay it.
-    is_first_try = inputs.situation.operation is OperationKind.DELETE_FORMER and not (
-        inputs.attempts.tried_steps or row.failures
-    )
-    return DeleteFormerData() if action is None or is_first_try or not row.release.is_managed else action
+    """Return what to do next, or None if the cluster is as desired."""
+    return former.choose_action(inputs, lambda: planner.next_action(inputs.desired, observed))
