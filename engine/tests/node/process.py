@@ -93,7 +93,12 @@ class NodeProcess(NodeQueries):
         self.channel = None
 
     def __enter__(self):
-        self.start()
+        try:
+            self.start()
+        except BaseException:
+            # The warning about an unclosed socket would fail whichever test runs when it is collected.
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):

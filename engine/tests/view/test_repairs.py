@@ -7,6 +7,10 @@ from tests.node.process import NodeProcess, suspend
 from tests.rest.client import assert_refused, result_of
 from tests.view.client import find_view
 
+# Instances that do not exist take as long as others, and need not be started. The view has a low priority, so on a busy
+# machine it could not store many more within a request's time.
+MISSING = range(2**52, 2**52 + 20_000)
+
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
@@ -86,14 +90,13 @@ def test_an_instance_is_changed_moved_migrated_and_canceled(client, name):
 @pytest.mark.faults
 def test_a_large_repair_outlives_the_view_and_can_be_stopped(node, client, name):
     key = client.start(name, total=1)
-    # Instances that do not exist take as long as others, and need not be started.
-    endless = begin(client, {"type": "cancel"}, instances=[key, *range(2**52, 2**52 + 99_000)])
+    endless = begin(client, {"type": "cancel"}, instances=[key, *MISSING])
     wait_until(lambda: client.ask(f"repairs/{endless}")["succeeded_count"])
     find_view(node).kill()
     skipped = client.ask(f"repairs/{endless}")["skipped_count"]
     wait_until(lambda: client.ask(f"repairs/{endless}")["skipped_count"] > skipped)
     stopped = result_of(client.request("POST", f"repairs/{endless}/stop"))
-    assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, 99_000)
+    assert (stopped["state"], stopped["succeeded_count"], stopped["skipped_count"]) == ("stopped", 1, len(MISSING))
 
 
 @pytest.mark.faults
@@ -110,7 +113,7 @@ def test_a_repair_that_got_no_answer_is_not_carried_out_later(node, client, name
 
 @pytest.mark.faults
 def test_a_rebuild_stops_repairs_because_their_keys_may_mean_other_instances(client):
-    endless = begin(client, {"type": "cancel"}, instances=list(range(2**52, 2**52 + 99_000)))
+    endless = begin(client, {"type": "cancel"}, instances=list(MISSING))
     result_of(client.request("POST", "rebuild"))
     wait_until(lambda: client.ask(f"repairs/{endless}")["state"] == "stopped")
 
