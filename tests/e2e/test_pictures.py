@@ -10,4 +10,4 @@ pytestmark = pytest.mark.browser
 def test_the_walk_makes_every_picture_of_the_docs(stack, tmp_path):
     take_screenshots(stack.public_url, tmp_path, stack.machine)
 
-    assert {path.name for path in tmp_path.iterdir()} == {path.name for path in IMAGES_DIR.iterdir()}
+    assert {path.name for path in tmp_path.iterdir()} == {path.name for path in IMAGES_DIR.glob("*.png")}

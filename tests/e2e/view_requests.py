@@ -133,8 +133,9 @@ class ViewRequests:
         assert self.submit("resume-process?name={process_id}")
         self.expect(200, "POST", "processes/{process_id}/cancellation?dry_run=true")
         self.expect(404, "POST", "processes/{request_text}/cancellation")
-        deleted = self.expect(200, "POST", "messages/deletion", {"name": text, "correlation_key": text}).json()
-        assert self.submit("delete-messages?name={request_text}", preview_id=deleted["preview_id"])
+        self.expect(200, "POST", "messages/deletion", {"name": text, "correlation_key": text})
+        counted = self.expect(200, "POST", "messages/deletion?dry_run=true", {"name": text}).json()
+        assert self.submit("delete-messages?name={request_text}", preview_id=counted["preview_id"])
         self.expect(400, "PATCH", "limits", {"chain_steps": text})
 
     def alert(self):
