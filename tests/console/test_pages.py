@@ -114,7 +114,7 @@ def test_another_organizations_objects_return_404(
         "delivery_id": 1,
         "export_id": "ex_1",
         "source_id": "so_1",
-        "name": "docs/missing.md",
+        "name": "no-such-page",
     }
     visited = set()
     for pattern in urlpatterns:
