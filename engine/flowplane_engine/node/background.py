@@ -30,6 +30,7 @@ class BackgroundWork:
 
     def __init__(self, work: Callable[[], None]) -> None:
         """Fork and start the task."""
+        self.was_cancelled = False
         self._status: int | None = None
         parent = os.getpid()
         self._pid = os.fork()
@@ -53,6 +54,7 @@ class BackgroundWork:
     def cancel(self) -> None:
         """Kill the process if it is still running."""
         if not self.has_ended:
+            self.was_cancelled = True
             os.kill(self._pid, signal.SIGKILL)
             _, self._status = os.waitpid(self._pid, 0)
 

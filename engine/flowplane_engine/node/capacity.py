@@ -10,8 +10,11 @@ from enum import StrEnum
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.node.background import BackgroundWork
+
 if TYPE_CHECKING:
-    from flowplane_engine.node.background import BackgroundWork
+    from collections.abc import Callable
+
     from flowplane_engine.storage.disk import DataDisk
 
 # The remainder lets running instances continue.
@@ -51,20 +54,20 @@ class Capacity:
     """The disk and memory of this node.
 
     Attributes:
-        fork: the last process that was started to write a snapshot.
         is_tight: memory was close to a shortage, or in one, when `shortage` was last found.
     """
 
     def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
         """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
         self.disk = disk
-        self.fork: BackgroundWork | None = None
         self.is_tight = False
         self.memory_limit_bytes = memory_limit_bytes
         self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
         self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
         self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes or inf
         self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
+        self._fork: BackgroundWork | None = None
+        self._fork_bytes = 0
         self._unchecked_bytes = 0
         self._shortage: Shortage | None = None
         self._next_check_at = 0.0
@@ -97,12 +100,14 @@ class Capacity:
     @property
     def is_forked(self) -> bool:
         """Whether a snapshot is being written. Only one is at a time, because each fork may double the node."""
-        return self.fork is not None and not self.fork.has_ended
+        return self._fork is not None and not self._fork.has_ended
 
-    def has_room_to_fork(self, rows: int) -> bool:
-        """Return whether the size allows for a process that copies a page for each of these rows."""
+    def fork(self, work: Callable[[], None], rows: int) -> BackgroundWork | None:
+        """Start a process that copies a page for each of these rows, if the size allows for it and while it does."""
         used = self.memory_bytes
-        return used + min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE) <= self._own_bytes
+        self._fork_bytes = min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE)
+        self._fork = BackgroundWork(work) if used + self._fork_bytes <= self._own_bytes else None
+        return self._fork
 
     def note_growth(self, size: int) -> None:
         """Count bytes that the state has got. A model can add a hundred megabytes between two timed checks."""
@@ -114,6 +119,9 @@ class Capacity:
         if (used := self.memory_bytes) >= self._tight_bytes:
             return_free_memory()
             used = self.memory_bytes
+        # On a busy machine, a fork lasts long enough for the node to grow into its room.
+        if self._fork is not None and used + self._fork_bytes > self._own_bytes:
+            self._fork.cancel()
         self.is_tight = used >= self._tight_bytes
         if self.disk.is_full:
             return Shortage.DISK_FULL

@@ -5,15 +5,16 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
-from flowplane_engine.node.background import BackgroundWork
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.background import BackgroundWork
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.storage.snapshots import SnapshotFolder
 
@@ -109,13 +110,13 @@ class Snapshotting:
         if self._running is not None or self._capacity.is_forked or not self._is_due(is_disk_low=is_disk_low):
             return
         requested, self._requested = self._requested, None
-        state, work = engine.state, None
+        state, write = engine.state, partial(self._snapshots.write, position, engine.list_tables)
         try:
-            if self._capacity.has_room_to_fork(len(state.instances) + len(state.waits) + len(state.messages)):
-                work = self._capacity.fork = BackgroundWork(lambda: self._snapshots.write(position, engine.list_tables))
-            else:
+            if (
+                work := self._capacity.fork(write, len(state.instances) + len(state.waits) + len(state.messages))
+            ) is None:
                 # Callers wait meanwhile, which is better than a node that the kernel kills.
-                self._snapshots.write(position, engine.list_tables)
+                write()
         except OSError as error:
             self._record_failure(position, error)
             if requested is not None:
@@ -168,6 +169,10 @@ class Snapshotting:
             # The batch that the snapshot includes is being written to the log meanwhile.
             while (work and not work.has_ended) or self._log.last_position < position:
                 await asyncio.sleep(_POLL_SECONDS)
+            if work and work.was_cancelled:
+                self._take_again(requested)
+                requested = None
+                return
             if work and not work.has_succeeded:
                 raise SnapshotFailed
             await self._publish(position)
@@ -182,6 +187,21 @@ class Snapshotting:
             if requested is not None and not requested.done():
                 requested.set_exception(SnapshotFailed())
             self._running = None
+
+    def _take_again(self, requested: asyncio.Future[int] | None) -> None:
+        """Repeat a snapshot whose fork has lost its room."""
+
+        def pass_on(repeated: asyncio.Future[int]) -> None:
+            error = repeated.exception()
+            if requested is None or requested.done():
+                return
+            if error:
+                requested.set_exception(error)
+            else:
+                requested.set_result(repeated.result())
+
+        logger.info("snapshot_repeated partition=%d reason=memory", self._log.partition)
+        self.request().add_done_callback(pass_on)
 
     async def _publish(self, position: int) -> None:
         self._snapshots.publish(position)

@@ -1,6 +1,9 @@
 """A node with a memory limit stops growing there, and continues when instances have ended."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import grpc
+import psutil
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import call, end, loop, process, service_task, signal, start, throw
@@ -99,3 +102,28 @@ def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, opt
 
         node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=keys[0]))
         assert 128 < max(megabytes) <= 384
+
+
+ENDLESS_FORK = """
+import time
+from flowplane_engine.node import background
+run = background._run
+background._run = lambda work, parent: run(lambda: time.sleep(600), parent)
+from flowplane_engine.__main__ import main
+main()
+"""
+
+
+def test_a_node_that_grows_into_the_room_of_its_fork_writes_the_snapshot_itself(tmp_path):
+    options = "--memory-limit", "192", "--memory-size", "240"
+    with ThreadPoolExecutor() as pool, NodeProcess(tmp_path / "data", *options, program=("-c", ENDLESS_FORK)) as node:
+        node.deploy()
+        children = psutil.Process(node.process.pid).children
+        snapshot = pool.submit(node.request, "/snapshot", "POST", seconds=120)
+        node.wait_until(lambda: len(children()) == 2)
+
+        for _ in range(50):
+            node.create({"text": "x" * MEGABYTE})
+
+        assert snapshot.result()[0] == 200
+        assert children() == [node.log_server()]
