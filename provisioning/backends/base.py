@@ -10,7 +10,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
-from provisioning.backends.former import FormerEngines
+from provisioning.domain.former import FormerEngines
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
 

@@ -13,7 +13,7 @@ from provisioning.errors import (
     TemporaryCluster,
     Unmanaged,
 )
-from provisioning.policy.former import (
+from provisioning.former.policy import (
     former_data_deletable,
     former_engine_not_stopping,
     has_former_engine,

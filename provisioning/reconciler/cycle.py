@@ -21,6 +21,7 @@ from provisioning.errors import (
     Fenced,
 )
 from provisioning.executor import ActionResult
+from provisioning.former import reconciling as former
 from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
@@ -29,7 +30,7 @@ from provisioning.planner import (
     StopEngine,
     Wait,
 )
-from provisioning.reconciler import delays, former, metering, observing, results
+from provisioning.reconciler import delays, metering, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 

@@ -9,16 +9,16 @@ from common.errors import Permanent, Temporary
 from provisioning import executor, planner, policy
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
-from provisioning.backends.former import FormerEngine
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import (
     Unmanaged,
 )
+from provisioning.former import reconciling as former
 from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
 )
-from provisioning.reconciler import former
 from provisioning.reconciler.circuit_breaker import RegionBreaker
 
 _breaker = RegionBreaker()

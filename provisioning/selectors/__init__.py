@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provisioning.former.details import FormerEngineDetail, former_engine_of
 from provisioning.selectors.alerts import gets_alert_mails
 from provisioning.selectors.archives import (
     ArchiveSource,
@@ -27,7 +28,6 @@ from provisioning.selectors.clusters import (
 )
 from provisioning.selectors.deletion_limit import unrequested_deletions
 from provisioning.selectors.desired_state import desired_of, last_observed, ref_of
-from provisioning.selectors.former import FormerEngineDetail, former_engine_of
 from provisioning.selectors.notices import announcements
 from provisioning.selectors.operations import (
     OperationDetail,

@@ -28,9 +28,9 @@ from provisioning.domain.releases import is_managed, version_order
 from provisioning.domain.situation import Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
+from provisioning.former.details import FormerEngineDetail, former_engine_of
 from provisioning.models import Backup, Cluster, Region, Size
 from provisioning.selectors.desired_state import host_name_of
-from provisioning.selectors.former import FormerEngineDetail, former_engine_of
 from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of

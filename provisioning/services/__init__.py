@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from provisioning.former.observations import record_former_observation
+from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
 from provisioning.services.clusters import (
@@ -20,8 +22,6 @@ from provisioning.services.clusters import (
 )
 from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
-from provisioning.services.former.observations import record_former_observation
-from provisioning.services.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.services.operation_requests import cancel_operation, force_operation, retry_operation
 from provisioning.services.points_in_time import create_cluster_as_of, restore_to_time
 from provisioning.services.previews import Preview, preview, preview_backup_deletion

@@ -15,12 +15,12 @@ from provisioning.domain.enums import (
     OperationKind,
 )
 from provisioning.domain.spec import ClusterRequest
+from provisioning.former import validators as former_validators
 from provisioning.models import Operation, SleepCalendar
 from provisioning.policy import Change
 from provisioning.policy.sleep import voids_confirmation
 from provisioning.services.changes import apply_change, record_operation
 from provisioning.services.cluster_settings import Schedule, validate_update
-from provisioning.services.former import validators as former_validators
 from provisioning.services.release_changes import validate_release_change
 from provisioning.services.validation import (
     describe_time,

@@ -14,7 +14,6 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.backends.former import FormerEngine
 from provisioning.conditions import derive, from_json, to_json, with_transitions
 from provisioning.domain.enums import (
     OPEN_STATES,
@@ -27,11 +26,12 @@ from provisioning.domain.enums import (
     StepState,
     is_true,
 )
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
+from provisioning.former import observations
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills
-from provisioning.services.former import observations
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
 from tenants import audit
 from tenants import services as tenancy

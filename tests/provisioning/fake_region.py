@@ -14,7 +14,7 @@ from uuid import UUID
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.former import FormerEngine
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,

@@ -13,8 +13,8 @@ from billing.errors import LimitReached
 from billing.plans import FREE
 from provisioning import errors, reconciler, selectors, services
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.former import FormerEngine
 from provisioning.domain.enums import BackupReason
+from provisioning.domain.former import FormerEngine
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
 from provisioning.models import Backup, Cluster, Operation, Orphan, Size
 from provisioning.reconciler import periodic

@@ -20,8 +20,8 @@ from common.errors import Permanent
 from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
-from provisioning.backends.former import FormerEngine
 from provisioning.domain.enums import OperationState
+from provisioning.domain.former import FormerEngine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
 from provisioning.services import ReconcileResult

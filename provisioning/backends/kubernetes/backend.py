@@ -26,7 +26,6 @@ from provisioning.backends.kubernetes.connection import connect
 from provisioning.backends.kubernetes.drift import key_of
 from provisioning.backends.kubernetes.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace
-from provisioning.backends.kubernetes.former import KubernetesFormerEngines
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.kinds import (
     CLAIM,
@@ -70,6 +69,7 @@ from provisioning.domain.spec import (
     ObservedCluster,
     ObservedUsage,
 )
+from provisioning.former.kubernetes import KubernetesFormerEngines
 
 
 class KubernetesBackend:

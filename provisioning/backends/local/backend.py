@@ -20,7 +20,6 @@ from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
-from provisioning.backends.local.former import LocalFormerEngines
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.observing import observe_cluster
@@ -39,6 +38,7 @@ from provisioning.domain.spec import (
     TaskState,
 )
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
+from provisioning.former.local import LocalFormerEngines
 
 
 class LocalBackend:

@@ -9,11 +9,11 @@ from dataclasses import replace
 import pytest
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.former import FormerEngine
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import DesiredCluster, Endpoint
 from provisioning.errors import Fenced
 from tests.engine_releases import CURRENT_RELEASE

@@ -12,10 +12,10 @@ from itertools import count
 
 import pytest
 
-from provisioning.backends.former import FormerEngine
-from provisioning.backends.local import former
 from provisioning.backends.local.stop_all import stop_all
+from provisioning.domain.former import FormerEngine
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable
+from provisioning.former import local as former
 from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import wait_until
 from tests.provisioning.forking import is_killed_during

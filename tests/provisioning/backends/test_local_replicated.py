@@ -11,7 +11,6 @@ import pytest
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
-from provisioning.backends.former import FormerEngine
 from provisioning.backends.local import starting, status
 from provisioning.backends.local.capacity import DISK_WATERMARK_MIB
 from provisioning.backends.local.environment import build_environment
@@ -19,6 +18,7 @@ from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_holders
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stop_all import stop_all
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import BackupRef, DesiredData, DesiredRelease
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable
 from provisioning.planner import StopEngine, next_action

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
-from provisioning.backends.former import FormerEngine
 from provisioning.domain.enums import FormerState, OperationKind
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import FormerEngineRestarted
 from provisioning.executor import ActionResult

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from uuid import UUID
 
+from provisioning.former import validators
 from provisioning.models import Operation
 from provisioning.policy import Change
 from provisioning.services.changes import apply_change
-from provisioning.services.former import validators
 from tenants.actor import Actor
 
 

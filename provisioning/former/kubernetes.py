@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from common.errors import Temporary
-from provisioning.backends.former import FormerEngine
 from provisioning.backends.kubernetes import fence
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.kinds import (
@@ -34,6 +33,7 @@ from provisioning.backends.kubernetes.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.pods import Pod
+from provisioning.domain.former import FormerEngine
 
 # The kinds that run a former engine. The new engine takes over or prunes the rest. The Service keeps the endpoint.
 _RUNNERS = (STATEFUL_SET, DEPLOYMENT, JOB, DISRUPTION_BUDGET, POD)

@@ -18,13 +18,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import UUID
 
-from provisioning.backends.former import FormerEngine
 from provisioning.backends.local import fence, stopping
 from provisioning.backends.local.files import read_json, translate_os_errors, write_json
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import ProcessId, find_all_holders
 from provisioning.backends.local.record import is_unmanaged
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import STOP_GRACE_SECONDS
 from provisioning.errors import RegionUnreachable
 

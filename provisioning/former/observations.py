@@ -9,9 +9,9 @@ from typing import Any
 from django.db import transaction
 
 from provisioning import selectors as read
-from provisioning.backends.former import FormerEngine
 from provisioning.conditions import from_json, to_json, with_transitions
 from provisioning.domain.enums import ConditionStatus, ConditionType, FormerState, PauseReason
+from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import Cluster
