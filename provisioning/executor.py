@@ -16,7 +16,8 @@ from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.domain.spec import DesiredCluster, Lifecycle
+from provisioning.domain.former import FormerHook
+from provisioning.domain.spec import DesiredCluster
 from provisioning.planner import (
     Action,
     DeleteFormerData,
@@ -129,28 +130,13 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
                 raise Temporary("Some of the cluster’s resources have reappeared. They will be deleted first.")
             return ActionResult.NONE
         case StopFormerEngine() | DeleteFormerData():
-            is_completed = _retire_former(action, backend, desired, fencing_token)
+            is_completed = FormerHook.EXECUTE(action, backend, desired, fencing_token)
             return ActionResult.COMPLETED if is_completed else ActionResult.STARTED
         case Wait():
             return ActionResult.NONE
         case _:
             _start_task(action, backend, desired, fencing_token)
     return ActionResult.STARTED
-
-
-def _retire_former(
-    action: StopFormerEngine | DeleteFormerData, backend: ClusterBackend, desired: DesiredCluster, fencing_token: int
-) -> bool:
-    """Stop the former engine or delete its data. Return whether that is completed."""
-    former, cluster_id = backend.former, desired.cluster_id
-    if isinstance(action, DeleteFormerData):
-        # Stop even an engine that has already exited: only `stop` reserves its endpoint for the new engine.
-        is_stopped = former.stop(cluster_id, fencing_token=fencing_token)
-        return is_stopped and former.delete_data(cluster_id, fencing_token=fencing_token)
-    if desired.lifecycle is Lifecycle.RUNNING:
-        # If this raises, the former engine keeps serving.
-        backend.check_move(desired)
-    return former.stop(cluster_id, fencing_token=fencing_token)
 
 
 def _start_task(

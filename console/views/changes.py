@@ -34,6 +34,7 @@ from console.views.common import (
     status_of,
 )
 from provisioning import policy, selectors, services
+from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
@@ -88,13 +89,13 @@ CHANGES = {
         "Stop the former engine", "Stop engine permanently",
         "The former engine stops permanently, and its running instances cannot be continued. You can later start the "
         "cluster on the new engine, without its data.",
-        Change.STOP_FORMER, services.stop_former_engine, is_danger=True,
+        Change.STOP_FORMER, stop_former_engine, is_danger=True,
     ),
     "delete-former-data": ChangePage(
         "Delete old data", "Delete old data",
         "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
         "new engine are kept.",
-        Change.DELETE_FORMER, services.delete_former_data, is_danger=True, typed_form=FormerDataForm,
+        Change.DELETE_FORMER, delete_former_data, is_danger=True, typed_form=FormerDataForm,
     ),
 }  # fmt: skip
 
@@ -187,7 +188,7 @@ CHOICES = {
         "Start on the new engine", "Start on the new engine",
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
         "starts empty. It counts against your plan again.",
-        Change.START_NEW_ENGINE, services.start_on_new_engine,
+        Change.START_NEW_ENGINE, start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
         empty_message="This cluster is already on the new engine.",
     ),

@@ -23,11 +23,11 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.concerns import CONCERNS
-from provisioning.domain.enums import STEP_TITLES, BackupState, ConditionStatus, ConditionType, PauseReason, label_of
-from provisioning.domain.placement import format_minute
+from provisioning.domain.enums import STEP_TITLES, ConditionStatus, ConditionType, PauseReason, label_of
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Cluster, ClusterQuerySet, Operation
+from provisioning.former.details import former_engine_table
+from provisioning.models import Backup, Cluster, ClusterQuerySet, Operation
 from provisioning.services import stale_database
 from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
@@ -320,22 +320,7 @@ class ClusterAdmin(OperatorAdmin):
     @admin.display
     def former_engine(self, row: Cluster) -> str:
         """Return the former engine's details as the cluster's owner sees them."""
-        backups = row.backups.filter(~IS_MANAGED, state=BackupState.COMPLETED).count()
-        former = selectors.former_engine_of(row, backups)
-        if former is None:
-            return "None"
-        details = {
-            "Release": former.release,
-            "Running": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
-            "Checked": format_minute(former.observed_at) if former.observed_at else "never",
-            "Owner’s request": former.state or "none",
-            "Data": "; ".join(former.locations) or "none",
-            "Backups": former.backups,
-            "Message to owner": former.reason,
-        }
-        return format_html(
-            "<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", details.items())
-        )
+        return former_engine_table(row)
 
     def show_preview(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Preview the next action. If this process cannot observe the region, show what a worker last recorded."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from provisioning import services
 from provisioning.api import schemas
 from provisioning.api.base import (
     ClusterActionView,
     describe_action,
 )
+from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 
 
 @describe_action(
@@ -21,7 +21,7 @@ from provisioning.api.base import (
 class StartOnNewEngineView(ClusterActionView):
     """Moves a cluster from a former engine to the new one."""
 
-    service = staticmethod(services.start_on_new_engine)
+    service = staticmethod(start_on_new_engine)
     body = schemas.NewEngineStart
 
 
@@ -33,7 +33,7 @@ class StartOnNewEngineView(ClusterActionView):
 class StopFormerEngineView(ClusterActionView):
     """Stops a former engine."""
 
-    service = staticmethod(services.stop_former_engine)
+    service = staticmethod(stop_former_engine)
 
 
 @describe_action(
@@ -44,4 +44,4 @@ class StopFormerEngineView(ClusterActionView):
 class DeleteFormerDataView(ClusterActionView):
     """Deletes a former engine's folder or volumes."""
 
-    service = staticmethod(services.delete_former_data)
+    service = staticmethod(delete_former_data)

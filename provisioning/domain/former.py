@@ -1,9 +1,13 @@
-"""The interface to a region's former engines (releases 8.x)."""
+"""All that the lower layers know of the package `provisioning.former`."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol
+from enum import Enum
+from functools import cache
+from pkgutil import resolve_name
+from typing import Any, Protocol
 from uuid import UUID
 
 
@@ -40,3 +44,27 @@ class FormerEngines(Protocol):
 
     def delete_data(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """Start deleting a stopped former engine's data, but not its backups. Return True if nothing is left."""
+
+
+class FormerHook(Enum):
+    """A function of that package. It is looked up by name, because the package imports the layers that call it."""
+
+    REFUSAL = "policy:refusal"
+    IS_RELEVANT = "policy:is_relevant"
+    DETAIL = "details:former_engine_of"
+    VALIDATE_DELETION = "validators:validate_deletion"
+    VALIDATE_UNDO_DELETION = "validators:validate_undo_deletion"
+    EXECUTE = "reconciling:execute"
+    LOCAL_ENGINES = "local:LocalFormerEngines"
+    KUBERNETES_ENGINES = "kubernetes:KubernetesFormerEngines"
+
+    def __call__(self, *arguments: object) -> Any:
+        """Call the function."""
+        return find_hook(self)(*arguments)
+
+
+@cache
+def find_hook(hook: FormerHook) -> Callable[..., Any]:
+    """Import the hook's module, and return its function."""
+    function: Callable[..., Any] = resolve_name(f"provisioning.former.{hook.value}")
+    return function

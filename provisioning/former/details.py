@@ -6,11 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from django.utils.html import format_html, format_html_join
+
 from provisioning.domain.enums import (
+    BackupState,
     FormerState,
 )
+from provisioning.domain.placement import format_minute
 from provisioning.domain.releases import is_managed
-from provisioning.models import Cluster
+from provisioning.models import IS_MANAGED, Cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,3 +51,21 @@ def former_engine_of(row: Cluster, backups: int) -> FormerEngineDetail | None:
         locations=row.former_engine_locations,
         backups=backups,
     )
+
+
+def former_engine_table(row: Cluster) -> str:
+    """Return those details as a table for the operator site."""
+    backups = row.backups.filter(~IS_MANAGED, state=BackupState.COMPLETED).count()
+    former = former_engine_of(row, backups)
+    if former is None:
+        return "None"
+    details = {
+        "Release": former.release,
+        "Running": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
+        "Checked": format_minute(former.observed_at) if former.observed_at else "never",
+        "Owner’s request": former.state or "none",
+        "Data": "; ".join(former.locations) or "none",
+        "Backups": former.backups,
+        "Message to owner": former.reason,
+    }
+    return format_html("<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", details.items()))

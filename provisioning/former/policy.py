@@ -1,6 +1,8 @@
-"""The preconditions that concern a former engine. They work as those of `rules`."""
+"""The preconditions that concern a former engine. They work as those of `provisioning.policy`."""
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import FormerState, OperationKind
@@ -11,10 +13,27 @@ from provisioning.errors import (
     OperationInProgress,
     TemporaryCluster,
 )
-from provisioning.policy.rules import no_rollout, unprotected
+from provisioning.policy import Change
+from provisioning.policy.rules import able_to_archive, no_rollout, unprotected
 
 
-def former_engine_not_stopping(situation: Situation) -> OperationInProgress | None:
+def refusal(change: Change, situation: Situation) -> ControlPlaneError | None:
+    """Return why a former engine, or the lack of one, prevents this change. The other rules are asked afterwards."""
+    return next(filter(None, (rule(situation) for rule in _RULES.get(change, ()))), None)
+
+
+def is_relevant(change: Change, situation: Situation) -> bool:
+    """Return False for a change of the former engine that makes no sense for this cluster."""
+    former = situation.former_engine
+    is_idle_with_data = former is not None and former.has_data and former.is_running is False
+    return {
+        Change.START_NEW_ENGINE: not situation.is_managed and not situation.is_temporary,
+        Change.STOP_FORMER: situation.is_observe_only and (former is None or former.is_running is not False),
+        Change.DELETE_FORMER: is_idle_with_data and not _is_former_data_deleted(situation),
+    }.get(change, True)
+
+
+def _former_engine_not_stopping(situation: Situation) -> OperationInProgress | None:
     if situation.former_state is FormerState.STOPPING:
         return OperationInProgress(
             "The former engine may still be serving. Complete the start on the new engine first."
@@ -22,13 +41,13 @@ def former_engine_not_stopping(situation: Situation) -> OperationInProgress | No
     return None
 
 
-def has_former_engine(situation: Situation) -> NoFormerEngine | None:
+def _has_former_engine(situation: Situation) -> NoFormerEngine | None:
     if situation.former_engine is None:
         return NoFormerEngine("This cluster has always run on Flowplane’s own engine, so it has no former one.")
     return None
 
 
-def movable(situation: Situation) -> ControlPlaneError | None:
+def _movable(situation: Situation) -> ControlPlaneError | None:
     if situation.is_managed:
         return None
     if situation.is_temporary:
@@ -38,9 +57,9 @@ def movable(situation: Situation) -> ControlPlaneError | None:
     return None
 
 
-def former_data_deletable(situation: Situation) -> ControlPlaneError | None:
+def _former_data_deletable(situation: Situation) -> ControlPlaneError | None:
     former = situation.former_engine
-    if former is None or is_former_data_deleted(situation):
+    if former is None or _is_former_data_deleted(situation):
         return None
     if former.is_running is not False or former.state is FormerState.STOPPING:
         return FormerEngineRunning("The former engine may still be running. Stop it, then delete its data.")
@@ -52,5 +71,15 @@ def former_data_deletable(situation: Situation) -> ControlPlaneError | None:
     return unprotected(situation) or no_rollout(situation) or (busy if is_busy else None)
 
 
-def is_former_data_deleted(situation: Situation) -> bool:
+def _is_former_data_deleted(situation: Situation) -> bool:
     return situation.former_state in (FormerState.DELETING, FormerState.DELETED)
+
+
+_RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
+    Change.SUSPEND: (_former_engine_not_stopping,),
+    # Waiting does not help a cluster that cannot archive, so that refusal comes first.
+    Change.SET_ARCHIVE: (able_to_archive, _former_engine_not_stopping),
+    Change.START_NEW_ENGINE: (_has_former_engine, _movable),
+    Change.STOP_FORMER: (_has_former_engine,),
+    Change.DELETE_FORMER: (_has_former_engine, _former_data_deletable),
+}

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
 
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.enums import FormerState, OperationKind
-from provisioning.domain.former import FormerEngine
-from provisioning.domain.spec import Lifecycle, ObservedCluster
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.errors import FormerEngineRestarted
 from provisioning.executor import ActionResult
-from provisioning.models import Cluster
+from provisioning.former import observations
+from provisioning.models import Cluster, Region
 from provisioning.planner import Action, DeleteFormerData, StopFormerEngine
+from provisioning.services import ReconcileResult
+
+# Former engines are polled, not watched: the interval, and the approximate number of requests per observation.
+POLL_SECONDS = 60.0
+_OBSERVE_REQUESTS = 3
 
 
 def observe_instead(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedCluster | None:
@@ -49,7 +56,35 @@ def check_stopped(row: Cluster, backend: ClusterBackend, action: Action) -> None
         raise FormerEngineRestarted("The former engine is running again, so nothing was deleted. Stop it first.")
 
 
-def observe_if_done(row: Cluster, backend: ClusterBackend, action: Action, result: ActionResult) -> FormerEngine | None:
-    """Return the former engine's state if an action on it has just completed."""
+def execute(
+    action: StopFormerEngine | DeleteFormerData, backend: ClusterBackend, desired: DesiredCluster, fencing_token: int
+) -> bool:
+    """Stop the former engine or delete its data. Return whether that is completed."""
+    former, cluster_id = backend.former, desired.cluster_id
+    if isinstance(action, DeleteFormerData):
+        # Stop even an engine that has already exited: only `stop` reserves its endpoint for the new engine.
+        is_stopped = former.stop(cluster_id, fencing_token=fencing_token)
+        return is_stopped and former.delete_data(cluster_id, fencing_token=fencing_token)
+    if desired.lifecycle is Lifecycle.RUNNING:
+        # If this raises, the former engine keeps serving.
+        backend.check_move(desired)
+    return former.stop(cluster_id, fencing_token=fencing_token)
+
+
+def fields_after(
+    inputs: read.ReconcileInput, backend: ClusterBackend, action: Action, result: ActionResult
+) -> dict[str, Any]:
+    """Return the cluster fields to write if an action on the former engine has just completed."""
     is_done = result is ActionResult.COMPLETED and isinstance(action, StopFormerEngine | DeleteFormerData)
-    return backend.former.observe(row.pk) if is_done else None
+    return observations.completed_fields(inputs, backend.former.observe(inputs.row.pk)) if is_done else {}
+
+
+def undo_if_restarted(result: ReconcileResult) -> ReconcileResult:
+    """Return the result, which also undoes the owner's request if `check_stopped` has refused it."""
+    is_restarted = result.error_code == FormerEngineRestarted.code
+    return replace(result, extra_fields=observations.RESTARTED_FIELDS) if is_restarted else result
+
+
+def poll_seconds(region: Region, requests_per_second: float) -> float:
+    """Return the interval at which a region's former engines can be observed within this request budget."""
+    return max(POLL_SECONDS, region.cluster_count * _OBSERVE_REQUESTS / requests_per_second)

@@ -6,19 +6,13 @@ from collections.abc import Callable
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
+from provisioning.domain.former import FormerHook
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
     TemporaryCluster,
     Unmanaged,
-)
-from provisioning.former.policy import (
-    former_data_deletable,
-    former_engine_not_stopping,
-    has_former_engine,
-    is_former_data_deleted,
-    movable,
 )
 from provisioning.policy.rules import (
     able_to_archive,
@@ -76,7 +70,7 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     A request for the state that the cluster already has is accepted, so that tools can repeat it. For an upgrade or
     downgrade, that depends on the requested `release`.
     """
-    if refusal := _excluded(change, situation):
+    if refusal := _excluded(change, situation) or FormerHook.REFUSAL(change, situation):
         return refusal
     is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
     if change in (Change.UPGRADE, Change.DOWNGRADE) and release == situation.release and not is_changing_release:
@@ -86,17 +80,12 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
 
 def is_change_relevant(change: Change, situation: Situation) -> bool:
     """Return whether a change makes sense for this cluster, even if it is refused for now. Only these get a button."""
-    if _excluded(change, situation):
+    if _excluded(change, situation) or not FormerHook.IS_RELEVANT(change, situation):
         return False
-    former = situation.former_engine
-    is_idle_with_data = former is not None and former.has_data and former.is_running is False
     return {
         Change.SUSPEND: situation.lifecycle is Lifecycle.RUNNING,
         Change.RESUME: situation.lifecycle is Lifecycle.SUSPENDED,
         Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
-        Change.START_NEW_ENGINE: not situation.is_managed and not situation.is_temporary,
-        Change.STOP_FORMER: situation.is_observe_only and (former is None or former.is_running is not False),
-        Change.DELETE_FORMER: is_idle_with_data and not is_former_data_deleted(situation),
     }.get(change, True)
 
 
@@ -135,17 +124,14 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
 # What each change needs. The first rule that objects gives the answer.
 _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
     Change.REVOKE_ACCESS: (no_rollout,),
-    Change.SUSPEND: (former_engine_not_stopping, no_rollout),
+    Change.SUSPEND: (no_rollout,),
     Change.RESUME: (no_rollout,),
     Change.RESIZE: (no_rollout,),
     Change.UPGRADE: (no_rollout, healthy("upgraded")),
     Change.DOWNGRADE: (no_rollout, healthy("downgraded")),
     Change.BACK_UP: (no_rollout, healthy("backed up"), idle),
     Change.RESTORE_BACKUP: (no_rollout_unless_failed,),
-    Change.SET_ARCHIVE: (able_to_archive, former_engine_not_stopping, no_rollout),
+    Change.SET_ARCHIVE: (able_to_archive, no_rollout),
     Change.DELETE: (unprotected,),
     Change.UNDO_DELETION: (undoable,),
-    Change.START_NEW_ENGINE: (has_former_engine, movable),
-    Change.STOP_FORMER: (has_former_engine,),
-    Change.DELETE_FORMER: (has_former_engine, former_data_deletable),
 }

@@ -22,6 +22,7 @@ from provisioning.errors import (
 )
 from provisioning.executor import ActionResult
 from provisioning.former import reconciling as former
+from provisioning.former.observations import record_former_observation
 from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
@@ -49,13 +50,14 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     if inputs.situation.is_observe_only:
         # Never act, whatever the desired state. If the region fails, users see the last observation with its age.
         engine = observing.observe_former_engine(row)
-        services.record_former_observation(inputs, engine, due_in_seconds=delays.former_engine_seconds(row.region))
+        delay = former.poll_seconds(row.region, delays.RESYNC_REQUESTS_PER_SECOND)
+        record_former_observation(inputs, engine, due_in_seconds=delay)
         return False
     reconcile_id, started = uuid.uuid4().hex, time.monotonic()
     result = (
         results.quarantined(inputs)
         if row.worker_crashes >= MAX_WORKER_CRASHES
-        else _observe_and_act(inputs, reconcile_id)
+        else former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))
     )
     span.set_attribute("flowplane.reconcile_id", reconcile_id)
     span.set_attribute("flowplane.step", str(result.action.step) if result.action else "observed")
@@ -131,7 +133,7 @@ def _check_and_act(
         executed=executed,
         waits_for=results.waiting_message(action, observed),
         due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
-        former=former.observe_if_done(inputs.row, backend, action, action_result),
+        extra_fields=former.fields_after(inputs, backend, action, action_result),
     )
 
 

@@ -7,6 +7,7 @@ from provisioning import workqueue
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.executor import ActionResult
+from provisioning.former import reconciling as former
 from provisioning.models import Region
 from provisioning.planner import (
     Action,
@@ -38,10 +39,6 @@ UNWATCHED_SECONDS = 20.0
 RESYNC_REQUESTS_PER_SECOND = 1.0
 UNWATCHED_REQUESTS_PER_SECOND = 10.0
 
-# Former engines are polled, not watched: the interval, and the approximate number of requests per observation.
-FORMER_ENGINE_POLL_SECONDS = 60.0
-FORMER_ENGINE_OBSERVE_REQUESTS = 3
-
 MAX_BACKOFF_SECONDS = 300.0
 
 # A quarantined cluster without an open operation is retried after this delay.
@@ -63,7 +60,7 @@ def after_failure(action: Action | None, observed: ObservedCluster | None) -> fl
     if isinstance(action, TakeBackup | Wait) and action.step is StepKind.TAKE_BACKUP:
         return 0.0  # the failure is recorded, and the engine is unaffected
     if isinstance(action, DeleteFormerData):
-        return FORMER_ENGINE_POLL_SECONDS
+        return former.POLL_SECONDS
     return RESYNC_SECONDS if observed is not None and observed.running else None
 
 
@@ -86,10 +83,3 @@ def resync_seconds(clusters: int, observed: ObservedCluster, *, is_watched: bool
     per_second = RESYNC_REQUESTS_PER_SECOND if is_watched else UNWATCHED_REQUESTS_PER_SECOND
     minimum = RESYNC_SECONDS if is_watched or not observed.running else UNWATCHED_SECONDS
     return max(minimum, clusters * observed.observe_requests / per_second)
-
-
-def former_engine_seconds(region: Region) -> float:
-    """Return the interval at which a region's former engines are observed."""
-    return max(
-        FORMER_ENGINE_POLL_SECONDS, region.cluster_count * FORMER_ENGINE_OBSERVE_REQUESTS / RESYNC_REQUESTS_PER_SECOND
-    )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from provisioning.former.details import FormerEngineDetail, former_engine_of
 from provisioning.selectors.alerts import gets_alert_mails
 from provisioning.selectors.archives import (
     ArchiveSource,
@@ -57,7 +56,6 @@ __all__ = [
     "Catalogue",
     "ClusterDetail",
     "DrillResult",
-    "FormerEngineDetail",
     "OperationDetail",
     "PointInTime",
     "ReconcileInput",
@@ -78,7 +76,6 @@ __all__ = [
     "desired_of",
     "downgrades_of",
     "due_clusters",
-    "former_engine_of",
     "gets_alert_mails",
     "last_observed",
     "latest_rollout",

@@ -24,11 +24,11 @@ from provisioning.domain.enums import (
     is_true,
     summarize,
 )
+from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import is_managed, version_order
 from provisioning.domain.situation import Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
-from provisioning.former.details import FormerEngineDetail, former_engine_of
 from provisioning.models import Backup, Cluster, Region, Size
 from provisioning.selectors.desired_state import host_name_of
 from provisioning.selectors.situations import open_operation_field, situation_of
@@ -67,7 +67,7 @@ class ClusterDetail:
     downgrades: Sequence[str]
     backed_up_at: datetime | None
     last_drill: DrillResult | None
-    former_engine: FormerEngineDetail | None
+    former_engine: object | None  # a `FormerEngineDetail`, which only templates and schemas read
 
     @property
     def is_available(self) -> bool:
@@ -222,5 +222,5 @@ def _cluster_detail(row: Cluster) -> ClusterDetail:
         else (),
         backed_up_at=annotated.backed_up_at,
         last_drill=annotated.last_drill,
-        former_engine=former_engine_of(row, annotated.former_backups),
+        former_engine=FormerHook.DETAIL(row, annotated.former_backups),
     )

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from provisioning.former.observations import record_former_observation
-from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
 from provisioning.services.clusters import (
@@ -38,7 +36,6 @@ __all__ = [
     "create_cluster",
     "create_cluster_as_of",
     "delete_backup",
-    "delete_former_data",
     "downgrade_cluster",
     "drill_backup",
     "force_operation",
@@ -46,7 +43,6 @@ __all__ = [
     "preview_backup_deletion",
     "record_action",
     "record_deletion_report",
-    "record_former_observation",
     "record_reconciliation",
     "request_deletion",
     "resize_cluster",
@@ -56,8 +52,6 @@ __all__ = [
     "retry_operation",
     "revoke_access",
     "set_alert_mails",
-    "start_on_new_engine",
-    "stop_former_engine",
     "suspend_cluster",
     "undo_deletion",
     "update_cluster",

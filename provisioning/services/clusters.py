@@ -14,8 +14,8 @@ from provisioning.domain.enums import (
     BackupReason,
     OperationKind,
 )
+from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import ClusterRequest
-from provisioning.former import validators as former_validators
 from provisioning.models import Operation, SleepCalendar
 from provisioning.policy import Change
 from provisioning.policy.sleep import voids_confirmation
@@ -197,7 +197,7 @@ def request_deletion(
         DeletionProtected: the protection must be turned off first.
         AlreadyDeleting: the deletion was already requested.
     """
-    validator, former_validator = validate_deletion(purge), former_validators.validate_deletion(purge)
+    validator, former_validator = validate_deletion(purge), FormerHook.VALIDATE_DELETION(purge)
     return apply_change(
         actor, cluster_id, expected_generation, Change.DELETE, validator, former_validator=former_validator
     )
@@ -205,7 +205,7 @@ def request_deletion(
 
 def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Undo a deletion while its undo window is open. The plan's limits are checked again."""
-    validator, former_validator = validate_undo_deletion, former_validators.validate_undo_deletion
+    validator, former_validator = validate_undo_deletion, FormerHook.VALIDATE_UNDO_DELETION
     return apply_change(
         actor, cluster_id, expected_generation, Change.UNDO_DELETION, validator, former_validator=former_validator
     )

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
@@ -26,10 +26,8 @@ from provisioning.domain.enums import (
     StepState,
     is_true,
 )
-from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
-from provisioning.former import observations
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
@@ -56,7 +54,7 @@ class ReconcileResult:
         reverts_size: the failure brings back the size from before a resize.
         waits_for: a user-facing description of what the operation is waiting for, or "".
         due_in_seconds: the delay until the next reconciliation; None means not until something changes.
-        former: the former engine's state, if this reconciliation completed the owner's request for it.
+        extra_fields: further cluster fields to write with the result.
     """
 
     observed: ObservedCluster | None
@@ -69,7 +67,7 @@ class ReconcileResult:
     reverts_size: bool = False
     waits_for: str = ""
     due_in_seconds: float | None = None
-    former: FormerEngine | None = None
+    extra_fields: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def is_stall(self) -> bool:
@@ -136,10 +134,7 @@ def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> Non
     """Write only the fields that changed since the claim. Most reconciliations find no change."""
     row = inputs.row
     changed = {name: value for name, value in _observed_fields(inputs, result).items() if value != getattr(row, name)}
-    if result.former is not None:
-        changed |= observations.completed_fields(inputs, result.former)
-    elif result.error_code == FormerEngineRestarted.code:
-        changed |= observations.RESTARTED_FIELDS
+    changed |= result.extra_fields
     due = result.due_in_seconds
     if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
         raise Fenced("Another reconciliation took over.")

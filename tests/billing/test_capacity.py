@@ -6,6 +6,7 @@ from billing.entitlements import plan_of
 from billing.errors import LimitReached
 from billing.models import LimitException, Plan
 from provisioning import services
+from provisioning.former.requests import start_on_new_engine
 from tests.console.pages import page, size_rows, text_of
 from tests.operator_site import pages as operator_pages
 from tests.operator_site.conftest import operator, site
@@ -73,7 +74,7 @@ def test_a_former_engines_cluster_needs_room_on_the_new_engine(alice):
     put_on_former_engine(orders, former_engine_runs=False)
     limit(max_memory_mib=500)
     with pytest.raises(LimitReached, match="memory"):
-        services.start_on_new_engine(actor=alice.actor, cluster_id=orders.pk, size="small")
+        start_on_new_engine(actor=alice.actor, cluster_id=orders.pk, size="small")
 
 
 def test_an_exception_replaces_single_limits_of_one_organization(site, api, browser, alice, charlie):

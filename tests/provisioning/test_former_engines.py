@@ -16,6 +16,7 @@ from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import BackupReason
 from provisioning.domain.former import FormerEngine
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
+from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Size
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, schedules, stale_database
@@ -138,7 +139,7 @@ def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Pers
     for number in range(FREE.max_clusters):
         services.create_cluster(actor=alice.actor, request=cluster_request(name=f"c{number}"))
     with pytest.raises(LimitReached):
-        services.start_on_new_engine(actor=alice.actor, cluster_id=old.pk)
+        start_on_new_engine(actor=alice.actor, cluster_id=old.pk)
 
 
 @pytest.mark.usefixtures("fake_local_region")
@@ -182,7 +183,7 @@ def test_changes_pending_at_the_flowplane_upgrade_are_cancelled(
 def test_a_pending_deletion_can_be_undone_at_any_time(old: Cluster, owner: dict[str, Any], region: FakeRegion) -> None:
     reconcile_fully(put_on_former_engine(old, lifecycle="deleted", delete_after=PAST))
     with pytest.raises(errors.AlreadyDeleting, match="paused"):
-        services.stop_former_engine(**owner)
+        stop_former_engine(**owner)
     run_to_completion(services.undo_deletion(**owner))
     assert (selectors.cluster(**owner).phase, region.calls) == ("healthy", [])
 
@@ -200,20 +201,20 @@ def test_cluster_can_move_after_its_former_engine_is_stopped_and_its_data_delete
     old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
     with pytest.raises(errors.FormerEngineRunning):
-        services.delete_former_data(**owner)
-    assert run_to_completion(services.stop_former_engine(**owner)) == ["stop_former"]
+        delete_former_data(**owner)
+    assert run_to_completion(stop_former_engine(**owner)) == ["stop_former"]
     assert (region.former_engines[old.pk], selectors.cluster(**owner).phase) == (STOPPED, "suspended")
     with pytest.raises(Unmanaged):
         services.resume_cluster(**owner)
 
     services.update_cluster(**owner, is_protected=True)
     with pytest.raises(errors.DeletionProtected):
-        services.delete_former_data(**owner)
+        delete_former_data(**owner)
     services.update_cluster(**owner, is_protected=False)
-    assert run_to_completion(services.delete_former_data(**owner)) == ["delete_former"]
+    assert run_to_completion(delete_former_data(**owner)) == ["delete_former"]
     assert region.former_engines[old.pk] == FormerEngine()
 
-    run_to_completion(services.start_on_new_engine(**owner))
+    run_to_completion(start_on_new_engine(**owner))
     view = selectors.cluster(**owner)
     assert (view.phase, view.former_engine) == ("healthy", None)
 
@@ -258,25 +259,25 @@ def test_move_supports_dry_run_preconditions_and_idempotency(
 
 def test_cluster_that_was_being_restored_starts_empty(old: Cluster, owner: dict[str, Any], region: FakeRegion) -> None:
     put_on_former_engine(old, timeline=3, data_source=make_backup(old), is_rolling_out=True, rollout_deadline=PAST)
-    run_to_completion(services.start_on_new_engine(**owner))
+    run_to_completion(start_on_new_engine(**owner))
     assert region.clusters[old.pk].nodes[0].timeline == 0
     assert not {"restore", "discard_previous"} & set(region.verbs())
 
 
 def test_multi_node_cluster_keeps_its_size_if_the_new_engine_runs_it(old: Cluster, owner: dict[str, Any]) -> None:
     put_on_former_engine(old, region="local", size="resilient", partitions=3)
-    assert "plan_type" not in services.preview(services.start_on_new_engine, **owner).changes
+    assert "plan_type" not in services.preview(start_on_new_engine, **owner).changes
     Size.objects.filter(slug="resilient").update(replication_factor=2)
     with pytest.raises(InvalidSpec, match="Available: micro, small, "):
-        services.start_on_new_engine(**owner)
-    assert services.start_on_new_engine(**owner, size="small").changes["partitions"] == [3, 1]
+        start_on_new_engine(**owner)
+    assert start_on_new_engine(**owner, size="small").changes["partitions"] == [3, 1]
 
 
 def test_former_engine_keeps_serving_if_the_region_lacks_the_new_release(
     old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
     region.faults["prepare"] = [errors.ReleaseUnavailable("It is not installed.")]
-    operation = services.start_on_new_engine(**owner)
+    operation = start_on_new_engine(**owner)
     reconcile_fully(old)
     assert region.former_engines[old.pk] == RUNNING
     with pytest.raises(errors.OperationInProgress):
@@ -290,7 +291,7 @@ def test_former_engine_keeps_serving_if_the_region_lacks_the_new_release(
 def test_move_survives_a_worker_crash(
     old: Cluster, owner: dict[str, Any], region: FakeRegion, verb: str, moment: str
 ) -> None:
-    operation = services.start_on_new_engine(**owner)
+    operation = start_on_new_engine(**owner)
     getattr(region, moment)[verb] = [WorkerCrash()]
     with pytest.raises(WorkerCrash):
         reconcile_fully(old)
@@ -302,7 +303,7 @@ def test_move_survives_a_worker_crash(
 def test_request_in_a_stale_database_waits_for_an_operator(
     old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
-    services.stop_former_engine(**owner)
+    stop_former_engine(**owner)
     stale_database.mark_stale()
     reconcile_fully(old)
     assert region.calls == []
@@ -311,9 +312,9 @@ def test_request_in_a_stale_database_waits_for_an_operator(
 def test_slow_deletion_of_old_data_does_not_block_the_new_engine(
     old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
-    run_to_completion(services.start_on_new_engine(**owner))
+    run_to_completion(start_on_new_engine(**owner))
     region.slow = True
-    deletion = services.delete_former_data(**owner)
+    deletion = delete_former_data(**owner)
     region.kill(old.pk)
     reconcile_fully(old)
     assert region.is_running(old.pk)
@@ -327,7 +328,7 @@ def test_former_backups_are_exempt_from_retention_and_can_only_be_deleted(
     alice: Person, old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
     backup = make_backup(put_on_former_engine(old, backups_kept=1), reason="scheduled")
-    run_to_completion(services.start_on_new_engine(**owner))
+    run_to_completion(start_on_new_engine(**owner))
     assert selectors.cluster(**owner).backed_up_at is None, (
         "a former engine's backup does not protect the new engine's data"
     )
@@ -348,9 +349,7 @@ def test_former_backups_are_exempt_from_retention_and_can_only_be_deleted(
     assert selectors.ref_of(backup) in region.dropped
 
 
-@pytest.mark.parametrize(
-    "change", [services.start_on_new_engine, services.stop_former_engine, services.delete_former_data]
-)
+@pytest.mark.parametrize("change", [start_on_new_engine, stop_former_engine, delete_former_data])
 def test_a_cluster_without_a_former_engine_is_refused(owner: dict[str, Any], change: Callable[..., Operation]) -> None:
     with pytest.raises(errors.NoFormerEngine):
         change(**owner)
@@ -382,7 +381,7 @@ def test_deleting_old_data_never_stops_a_restarted_former_engine(
     old: Cluster, owner: dict[str, Any], region: FakeRegion
 ) -> None:
     put_on_former_engine(old, former_engine_runs=False)
-    deletion = services.delete_former_data(**owner)
+    deletion = delete_former_data(**owner)
     reconcile_fully(old)
     deletion.refresh_from_db()
     assert (deletion.state, deletion.error_code) == ("failed", "former_engine_is_back")

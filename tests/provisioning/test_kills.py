@@ -22,6 +22,7 @@ from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.enums import OperationState
 from provisioning.domain.former import FormerEngine
+from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
 from provisioning.services import ReconcileResult
@@ -134,7 +135,7 @@ def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) 
             region.former_engines[cluster.pk] = FormerEngine(True, ("Volume data-broker-0",))
         harness.run(cluster)
         if is_stopped:
-            harness.request_change(services.stop_former_engine, cluster)
+            harness.request_change(stop_former_engine, cluster)
             harness.run(cluster)
         return harness.request_change(service, cluster)
 
@@ -163,9 +164,9 @@ SCENARIOS = [
     Scenario("delete", deletion_after_window),
     Scenario("delete at once", from_healthy(services.request_deletion, purge=True)),
     Scenario("undelete", undo_deletion),
-    Scenario("stop a former engine", from_former(services.stop_former_engine)),
-    Scenario("start on the new engine", from_former(services.start_on_new_engine)),
-    Scenario("delete a former engine's data", from_former(services.delete_former_data, is_stopped=True)),
+    Scenario("stop a former engine", from_former(stop_former_engine)),
+    Scenario("start on the new engine", from_former(start_on_new_engine)),
+    Scenario("delete a former engine's data", from_former(delete_former_data, is_stopped=True)),
     Scenario("repair drift before a change", request_change_with_drift),
 ]
 

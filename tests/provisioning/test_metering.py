@@ -20,6 +20,7 @@ from common.errors import Permanent, Temporary
 from provisioning import services
 from provisioning.backends.engine.store import NoBackupStore
 from provisioning.domain.spec import ObservedUsage
+from provisioning.former.requests import start_on_new_engine
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, store_usage
@@ -163,7 +164,7 @@ def test_a_former_engine_is_free_until_the_cluster_moves(alice, region, cluster)
     run_migration()
     assert not Resource.objects.exists()
 
-    change(services.start_on_new_engine, alice, cluster)
+    change(start_on_new_engine, alice, cluster)
     start_instances(region, cluster, 3)
     pass_hours(1)
     reconcile_now(cluster)

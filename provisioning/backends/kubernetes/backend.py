@@ -61,6 +61,7 @@ from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
 from provisioning.domain import layouts
+from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
@@ -69,7 +70,6 @@ from provisioning.domain.spec import (
     ObservedCluster,
     ObservedUsage,
 )
-from provisioning.former.kubernetes import KubernetesFormerEngines
 
 
 class KubernetesBackend:
@@ -80,7 +80,7 @@ class KubernetesBackend:
         self._api = Api(partial(connect, settings.kubeconfig), Throttle(settings.budget))
         self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
-        self.former = KubernetesFormerEngines(self._api)
+        self.former = FormerHook.KUBERNETES_ENGINES(self._api)
 
     @property
     def requests(self) -> int:

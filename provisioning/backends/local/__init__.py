@@ -22,7 +22,7 @@ A former engine is not touched (`record.is_unmanaged`) until its owner stops it.
 memory and disk while it runs.
 
 Reading order: `settings`, `layout`, `backend`; then `starting` with `environment`, `secret`, `launch`, `process` and
-`record` (docs/adr/0004), `capacity`, `ports`, `stopping`; `status`, `observing`, `watch`; `inventory`; `former`.
+`record` (docs/adr/0004), `capacity`, `ports`, `stopping`; `status`, `observing`, `watch`; `inventory`.
 """
 
 from provisioning.backends.local.backend import LocalBackend

@@ -28,6 +28,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
+from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
@@ -38,7 +39,6 @@ from provisioning.domain.spec import (
     TaskState,
 )
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
-from provisioning.former.local import LocalFormerEngines
 
 
 class LocalBackend:
@@ -47,7 +47,7 @@ class LocalBackend:
     def __init__(self, settings: LocalSettings) -> None:
         self._settings = settings
         self._region = RegionFolder(settings.region_home)
-        self.former = LocalFormerEngines(self._region, self._require_region)
+        self.former = FormerHook.LOCAL_ENGINES(self._region, self._require_region)
 
     @translate_os_errors()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:

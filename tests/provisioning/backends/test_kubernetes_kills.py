@@ -17,6 +17,7 @@ from pytest_django.plugin import DjangoDbBlocker
 
 from provisioning import planner, services
 from provisioning.domain.enums import OperationState
+from provisioning.former.requests import delete_former_data, start_on_new_engine
 from provisioning.models import Cluster, Operation
 from provisioning.services import reconcile_results as recording
 from tests.engine_releases import LATER_RELEASE
@@ -129,8 +130,8 @@ def test_an_owner_moves_a_former_cluster_and_deletes_its_old_data(customers: Cus
     assert customer.run(put_on_former_engine(cluster)).former_engine_runs
 
     for request, claims in (
-        (services.start_on_new_engine, ["data-broker-0", "data-engine-0"]),
-        (services.delete_former_data, ["data-engine-0"]),
+        (start_on_new_engine, ["data-broker-0", "data-engine-0"]),
+        (delete_former_data, ["data-engine-0"]),
     ):
         operation = customer.request_change(request, cluster)
         customer.run(cluster)
