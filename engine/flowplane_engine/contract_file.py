@@ -10,6 +10,7 @@ from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, get_args
 
 from flowplane_engine.app import control_routes
+from flowplane_engine.contract.changes import FIRST_CHANGES
 from flowplane_engine.contract.schemas import Schemas
 from flowplane_engine.contract.types import Freshness
 from flowplane_engine.view.routes import ROUTES
@@ -42,6 +43,8 @@ def _describe(route: Route[Any], requests: Schemas, responses: Schemas) -> Json:
         "needs_view": route in ROUTES,
         **_describe_responses(route, responses),
     }
+    if route.checks_etag:
+        described["if_match_since"] = FIRST_CHANGES.release
     if query := route.types.get("query"):
         described["query"] = requests.add(query)
     if isinstance(body := route.types.get("body", route.own_body), dict):

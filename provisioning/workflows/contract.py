@@ -28,6 +28,7 @@ class ViewRoute:
     Attributes:
         since, lack: the first release that has it, and what to say of an earlier one.
         needs_view: the view responds, and says how old its data is. Otherwise any node does.
+        if_match_since: the first release that checks `If-Match` here, if any does.
         kinds: instead of one body, a `body` and a `since` for each value of the member `kind`.
     """
 
@@ -41,6 +42,7 @@ class ViewRoute:
     lack: str
     needs_view: bool
     status: int
+    if_match_since: str = ""
     query: str = ""
     body: str = ""
     kinds: dict[str, dict[str, str]] = field(default_factory=dict)

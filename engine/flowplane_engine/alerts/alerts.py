@@ -59,6 +59,19 @@ class Alerts:
         with transaction(self._database):
             self._announce(self.evaluator.list_open().values(), [webhook])
 
+    def change_webhook(self, webhook: Channel) -> None:
+        """Replace a webhook, and tell it about the open alerts that only now pass its filters. Raises `OSError`."""
+        earlier = self.webhooks[webhook.id]
+        self.webhooks.put(webhook)
+        if sender := self._senders.pop(webhook.id, None):
+            sender.cancel()
+        self._have_changed.set()
+        stalls = {it: self.evaluator.describe(it)["stall"] for it in self.evaluator.list_open().values()}
+        untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall["reason"], stall["process_id"])]
+        with transaction(self._database):
+            self.deliveries.end_backoff(webhook.id)
+            self._announce(untold, [webhook])
+
     def delete_webhook(self, webhook_id: str) -> None:
         """Delete a webhook with its queue and log. Raises `OSError`."""
         self.webhooks.delete(webhook_id)
@@ -101,7 +114,8 @@ class Alerts:
                 while True:
                     self._have_changed.clear()
                     for key in self.webhooks.keys() - self._senders.keys():
-                        self._senders[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
+                        if not self.webhooks[key].is_paused:
+                            self._senders[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
                     await self._have_changed.wait()
         except ExceptionGroup as group:
             # The process tells a damaged file by the error itself.

@@ -72,13 +72,17 @@ class Deliveries:
         return self._queue(webhook.id, f"msg_{secrets.token_hex(16)}", kind, alert["id"] if alert else None, body)
 
     def replay(self, delivery: int) -> int:
-        """Queue a message again unless it is still pending, end its queue's pause, and return the pending delivery."""
+        """Queue a message again unless it is still pending, end the backoff, and return the pending delivery."""
         query = "SELECT state, webhook, message_id, type, alert, body FROM deliveries WHERE id = ?"
         state, webhook_id, *message = self._database.execute(query, (delivery,)).fetchone()
+        self.end_backoff(webhook_id)
+        return delivery if state == "pending" else self._queue(webhook_id, *message)
+
+    def end_backoff(self, webhook_id: str) -> None:
+        """Make a webhook's pending messages due now."""
         query = "UPDATE deliveries SET due_at = ? WHERE webhook = ? AND state = 'pending'"
         self._database.execute(query, (read_wall_ms(), webhook_id))
         self._wake(webhook_id)
-        return delivery if state == "pending" else self._queue(webhook_id, *message)
 
     def list_webhooks(self) -> list[str]:
         """Return the ids of the webhooks that have deliveries."""

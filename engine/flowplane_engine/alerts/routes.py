@@ -11,14 +11,19 @@ from flowplane_engine.alerts import schemas
 from flowplane_engine.alerts.deliveries import MAX_WEBHOOKS, TEST
 from flowplane_engine.connectors.base.channel import LATER_REASONS, Channel
 from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
-from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.changes import (
+    FIRST_CHANGES,
+    refuse_changes,
+)
+from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
-from flowplane_engine.contract.types import Page
+from flowplane_engine.contract.types import Json, Page
 from flowplane_engine.outbound.addresses import check_url, parse_url
+from flowplane_engine.outbound.signatures import make_secret
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.listing import Listing
-from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.stalls.schemas import Alert
 from flowplane_engine.support.times import to_datetime
 
@@ -67,6 +72,8 @@ def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
         "created_at": to_datetime(webhook.created_at),
         "pending_count": pending_count,
         "failed_count": failed_count,
+        "is_paused": webhook.is_paused,
+        "etag": webhook.etag,
     }
     return described if webhook.kind == DEFAULT_CHANNEL else {**described, "kind": webhook.kind}
 
@@ -77,10 +84,43 @@ def _find_webhook(request: _Request) -> Channel:
     return webhook
 
 
+def _find_for_change(request: _Request) -> Channel:
+    webhook = _find_webhook(request)
+    request.check_etag(webhook.etag)
+    return webhook
+
+
+def _clean(request: _Request, body: schemas.NewWebhook) -> Json:
+    """Return the members of a `Channel` that a client sets."""
+    with refusing_invalid():
+        target = check_url(body.url, request.view.settings.networks)
+    return {
+        "name": body.name.strip() or target.host,
+        "url": body.url,
+        "reasons": tuple(it for it in dict.fromkeys(body.reasons) if it not in LATER_REASONS),
+        "later_reasons": tuple(it for it in LATER_REASONS if it in body.reasons),
+        "processes": tuple(dict.fromkeys(body.processes)),
+    }
+
+
+def _refuse_repeat(request: _Request, webhook: Channel) -> None:
+    """This makes it safe to repeat a creation whose response was lost."""
+    others = (it for it in request.view.alerts.webhooks.values() if it.id != webhook.id)
+    if any((it.name, it.url) == (webhook.name, webhook.url) for it in others):
+        detail = "A webhook with this name and URL exists. Choose another name, or rotate its secret to get a new one."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+
+
+def _refuse_paused(webhook: Channel | None) -> None:
+    if webhook and webhook.is_paused:
+        raise Refused("The webhook is paused. Resume it first.", HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
 @route("GET", "webhooks")
 def list_webhooks(request: _Request) -> schemas.Webhooks:
     """List webhooks."""
-    items = [_describe_webhook(request, webhook) for webhook in request.view.alerts.webhooks.values()]
+    webhooks = sorted(request.view.alerts.webhooks.values(), key=lambda it: it.created_at)
+    items = [_describe_webhook(request, webhook) for webhook in webhooks]
     return {"items": items, "total": len(items)}
 
 
@@ -93,35 +133,66 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     alerts = request.view.alerts
     if body.kind not in CHANNELS:
         raise Refused(f"The body is not valid: `kind` must be one of {', '.join(CHANNELS)}.")
-    try:
-        target = check_url(body.url, request.view.settings.networks)
-    except ValueError as error:
-        raise Refused(str(error)) from None
+    webhook = CHANNELS[body.kind](**_clean(request, body), created_at=request.view.follower.progress.now)
     if len(alerts.webhooks) >= MAX_WEBHOOKS:
         detail = f"A cluster has at most {MAX_WEBHOOKS} webhooks. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    webhook = CHANNELS[body.kind](
-        name=body.name.strip() or target.host,
-        url=body.url,
-        reasons=tuple(it for it in dict.fromkeys(body.reasons) if it not in LATER_REASONS),
-        later_reasons=tuple(it for it in LATER_REASONS if it in body.reasons),
-        processes=tuple(dict.fromkeys(body.processes)),
-        created_at=request.view.follower.progress.now,
-    )
-    # This makes it safe to repeat a request whose response was lost.
-    if any((other.name, other.url) == (webhook.name, webhook.url) for other in alerts.webhooks.values()):
-        detail = "A webhook with this name and URL exists. Choose another name, or delete it to get a new secret."
-        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+    _refuse_repeat(request, webhook)
     with writing("webhooks"):
         alerts.add_webhook(webhook)
     return {**_describe_webhook(request, webhook), "secret": webhook.secret}
 
 
-@route("DELETE", "webhooks/{webhook_id}")
+@route("GET", "webhooks/{webhook_id}", since=FIRST_CHANGES)
+def get_webhook(request: _Request) -> schemas.Webhook:
+    """Read a webhook."""
+    return _describe_webhook(request, _find_webhook(request))
+
+
+@route(
+    "PATCH",
+    "webhooks/{webhook_id}",
+    since=FIRST_CHANGES,
+    needs=Scope.READ,
+    own_body=schemas.WebhookChange,
+    checks_etag=True,
+)
+def change_webhook(request: _Request) -> schemas.Webhook:
+    """Change, pause or resume a webhook.
+
+    It keeps its secret and its queue.
+    """
+    webhook, given = _find_for_change(request), request.read_change(schemas.WebhookChange)
+    is_paused = given.pop("is_paused", webhook.is_paused)
+    stored = {"url": webhook.url, "name": webhook.name, "reasons": webhook.all_reasons, "processes": webhook.processes}
+    with refusing_invalid():
+        refuse_changes(given, "webhook", kind=webhook.kind)
+        members = _clean(request, msgspec.convert(stored | given, schemas.NewWebhook)) if given else {}
+    if given or is_paused != webhook.is_paused:
+        webhook = webhook.revise(**members, is_paused=is_paused)
+        _refuse_repeat(request, webhook)
+        with writing("webhooks"):
+            request.view.alerts.change_webhook(webhook)
+    return _describe_webhook(request, webhook)
+
+
+@route("POST", "webhooks/{webhook_id}/rotate-secret", since=FIRST_CHANGES, needs=Scope.READ, checks_etag=True)
+def rotate_webhook_secret(request: _Request) -> schemas.CreatedWebhook:
+    """Replace the secret that signs a webhook's messages.
+
+    Only this response has the new `secret`, which is used at once.
+    """
+    webhook = _find_for_change(request).revise(secret=make_secret())
+    with writing("webhooks"):
+        request.view.alerts.change_webhook(webhook)
+    return {**_describe_webhook(request, webhook), "secret": webhook.secret}
+
+
+@route("DELETE", "webhooks/{webhook_id}", checks_etag=True)
 def delete_webhook(request: _Request) -> None:
     """Delete a webhook with its deliveries."""
     with writing("webhooks"):
-        request.view.alerts.delete_webhook(_find_webhook(request).id)
+        request.view.alerts.delete_webhook(_find_for_change(request).id)
 
 
 @route("POST", "webhooks/{webhook_id}/test")
@@ -131,6 +202,7 @@ def test_webhook(request: _Request) -> schemas.Delivery:
     Poll the delivery until its `state` is not `pending`.
     """
     webhook = _find_webhook(request)
+    _refuse_paused(webhook)
     # Tests must not push alerts out of the queue.
     query = "SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' AND type = ?"
     if waiting := request.database.execute(query, (webhook.id, TEST)).fetchone():
@@ -173,7 +245,7 @@ def replay_delivery(request: _Request) -> schemas.Delivery:
 
     The message keeps its `webhook-id`.
     """
-    _describe_delivery(request, request.key)
+    _refuse_paused(request.view.alerts.webhooks.get(_describe_delivery(request, request.key)["webhook_id"]))
     with transaction(request.database):
         delivery = request.view.alerts.deliveries.replay(request.key)
     return _describe_delivery(request, delivery)

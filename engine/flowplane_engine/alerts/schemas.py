@@ -7,7 +7,10 @@ from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 import msgspec
 
 from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
-from flowplane_engine.contract.types import Input, Opaque, PageQuery, about
+from flowplane_engine.contract.changes import (
+    make_change,
+)
+from flowplane_engine.contract.types import Input, Opaque, PageQuery, Pausable, about
 from flowplane_engine.stalls.stall import Reason
 
 _ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
@@ -40,7 +43,10 @@ class NewWebhook(Input, kw_only=True):
     kind: _Kind = DEFAULT_CHANNEL
 
 
-class Webhook(TypedDict):
+WebhookChange = make_change("WebhookChange", NewWebhook, kind=_Kind, is_paused=bool)
+
+
+class Webhook(Pausable):
     """A webhook, without its path and secret."""
 
     id: str

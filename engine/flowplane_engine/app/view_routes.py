@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
 
 _RETRY_SOON: Final = (("retry-after", "1"),)
+_EARLIER_VIEW: Final = "The view's release cannot check If-Match. Nothing was changed. Try again after the upgrade."
 
 
 class ViewRoutes:
@@ -73,12 +74,17 @@ class ViewRoutes:
         method = "GET" if head.method == "HEAD" else head.method
         call = ClientRequest(method, head.target.removeprefix(PREFIX), body, scopes)
         call.content_type, call.event_headers = head.content_type, head.event_headers
+        call.set_precondition(head.if_match)
         try:
             response = await self._view.request(call)
         except HttpError as error:
             return error.describe(head.target)
+        # Only an earlier view refuses a method that it lists as allowed.
+        if call.if_match and response.status == HTTPStatus.METHOD_NOT_ALLOWED and method in response.detail:
+            return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="NOT_CURRENT").describe(head.target)
         if response.detail:
             status = HTTPStatus(response.status)
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
             return HttpError(status, response.detail, title=response.title, headers=headers).describe(head.target)
-        return HttpResponse(HTTPStatus(response.status), response.body, headers=NO_STORE)
+        etag = (("etag", response.etag),) if response.etag else ()
+        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag))

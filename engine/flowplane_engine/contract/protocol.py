@@ -152,7 +152,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
 
     After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
-    `event_headers` is None if the request came through a release that drops them.
+    `event_headers` and `if_match` are None if the request came through a release that drops them.
     """
 
     method: str
@@ -163,6 +163,18 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     progress: Progress | None = None
     content_type: str = ""
     event_headers: tuple[tuple[str, str], ...] | None = None
+    if_match: tuple[str, ...] | None = None
+
+    def set_precondition(self, header: str | None) -> None:
+        """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""
+        self.if_match = () if header is None else tuple(header.split(","))
+        if self.if_match and self.method in ("PUT", "DELETE"):
+            self.method += "-IF"
+
+    @property
+    def http_method(self) -> str:
+        """The method as the client has sent it."""
+        return self.method.removesuffix("-IF")
 
     @property
     def brings_events(self) -> bool:
@@ -185,6 +197,7 @@ class Response(msgspec.Struct):
     body: bytes = b""
     detail: str = ""
     title: str = ""
+    etag: str = ""
 
 
 encode = msgspec.msgpack.Encoder().encode

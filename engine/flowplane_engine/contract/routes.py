@@ -39,6 +39,7 @@ class Route(Generic[_Request_contra]):
     Attributes:
         needs: a scope besides that for reading or for writing.
         own_body: the type of a body that the handler reads itself, or several by the member `kind`.
+        checks_etag: the handler honours `If-Match`.
         proxy_needs: a scope that only Flowplane's API demands.
         proxy_status: of a success there. The engine responds with 200.
     """
@@ -49,6 +50,7 @@ class Route(Generic[_Request_contra]):
     since: Since
     needs: Scope | None = None
     own_body: object = None
+    checks_etag: bool = False
     proxy_needs: Scope | None = None
     proxy_status: HTTPStatus = HTTPStatus.OK
 

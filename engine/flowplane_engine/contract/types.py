@@ -1,7 +1,7 @@
 """The types that the requests and responses of several features share."""
 
 from datetime import datetime
-from typing import Annotated, Any, Generic, Literal, TypeAlias, TypedDict, TypeVar
+from typing import Annotated, Any, Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
 
 import msgspec
 
@@ -62,6 +62,18 @@ class Page(TypedDict, Generic[_Item]):
     next_cursor: str | None
     total: int
     is_total_exact: bool
+
+
+class Tagged(TypedDict):
+    """A setting. A response with just one also has its tag in the header `ETag`."""
+
+    etag: NotRequired[Annotated[str, about("For `If-Match`, from engine 1.7.0 on. Progress does not change it.")]]
+
+
+class Pausable(Tagged):
+    """A setting that makes outbound connections."""
+
+    is_paused: NotRequired[bool]
 
 
 class Freshness(TypedDict):

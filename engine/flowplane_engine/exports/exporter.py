@@ -43,6 +43,7 @@ class ExportState(StrEnum):
     COPYING = "copying"
     BEHIND = "behind"
     FAILING = "failing"
+    PAUSED = "paused"
     # For the view, which rebuilds or has no space.
     WAITING = "waiting"
 
@@ -79,6 +80,8 @@ class Exporter:
 
     def find_lag(self) -> Stall | None:
         """Return the export's stall, if it has one."""
+        if self.export.is_paused:
+            return None
         if (lag_ms := self._measure_lag()) < self._max_lag_ms:
             return self._find_rejection()
         if self._position.failing_since:
@@ -89,6 +92,11 @@ class Exporter:
             advice = f"Wait for the load to fall, or give the destination or the cluster more CPU. {_HISTORY}"
         summary, since = f"The export is {describe_duration(lag_ms)} behind", self._follower.progress.now - lag_ms
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
+
+    def copy_again(self) -> None:
+        """Send all that the view has once more."""
+        self._position.source = self._position.row = 0
+        self._journal.store_position(self.export.id, self._position)
 
     async def run(self) -> None:
         """Run until this is cancelled."""
@@ -105,7 +113,7 @@ class Exporter:
             return None
         since = self._follower.progress.now - (read_wall_ms() - first)
         summary, explanation = "The destination rejects every record", self._position.error or ""
-        advice = "Check the destination, or replace the export. The rejected records are not sent again."
+        advice = "Check the destination, or edit the export. The rejected records are not sent again."
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
     async def _keep_working(self) -> None:
@@ -143,8 +151,7 @@ class Exporter:
         is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self._journal.find_oldest(position)
         if position.failing_since or should_clean or is_unwatched:
             if await self.destination.prepare():
-                position.source = position.row = 0
-                self._journal.store_position(self.export.id, position)
+                self.copy_again()
             self._reached_at = now
         if should_clean:
             self._cleaning, self._cleaned_at = self._cleaning or self.destination.clean_up(), now
@@ -195,6 +202,8 @@ class Exporter:
         return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
 
     def _find_state(self, lag_ms: int) -> ExportState:
+        if self.export.is_paused:
+            return ExportState.PAUSED
         if self._position.failing_since or self._find_rejection():
             return ExportState.FAILING
         if not self._follower.is_complete:

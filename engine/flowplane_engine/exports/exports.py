@@ -51,6 +51,15 @@ class Exports:
         self._stored.put(export)
         self._open([*self.list_all(), export])
 
+    def change(self, export: Export) -> None:
+        """Replace an export, which continues at its position. Raises `OSError`."""
+        exporter = self.exporters[export.id]
+        # This comes first, because a needless copy does no harm, and a missing one does.
+        if export.needs_copy(exporter.export):
+            exporter.copy_again()
+        self._stored.put(export)
+        self._open([export if it.id == export.id else it for it in self.list_all()])
+
     def delete(self, export_id: str) -> None:
         """Delete an export. Its destination keeps what it has. Raises `OSError`."""
         self._stored.delete(export_id)
@@ -66,7 +75,8 @@ class Exports:
             while await self._has_any.wait():
                 if not all(journal.is_current for journal in self._journals.values()):
                     self._open(self.list_all())
-                self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in self.exporters.values()]
+                active = [it for it in self.exporters.values() if not it.export.is_paused]
+                self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in active]
                 for task in self._tasks:
                     if task.done():
                         task.result()

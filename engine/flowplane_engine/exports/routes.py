@@ -1,4 +1,4 @@
-"""Lists, creates and deletes exports."""
+"""Lists, creates, changes and deletes exports."""
 
 from __future__ import annotations
 
@@ -8,10 +8,14 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 import msgspec
 
 from flowplane_engine.connectors.registry import EXPORTS
+from flowplane_engine.contract.changes import (
+    FIRST_CHANGES,
+    refuse_changes,
+)
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
 from flowplane_engine.exports import schemas
-from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -37,6 +41,8 @@ def _describe(exporter: Exporter) -> schemas.Export:
         **export.describe_options(),
         "includes_variables": export.includes_variables,
         "created_at": to_datetime(export.created_at),
+        "is_paused": export.is_paused,
+        "etag": export.etag,
         **exporter.describe(),
     }
     return cast("schemas.Export", described)
@@ -56,13 +62,9 @@ def _read_export(request: _Request) -> Export:
     known = {"kind", *kind.list_request_fields()}
     if unknown := sorted(members.keys() - known):
         raise Refused(f"The body is not valid: this kind of export has no field `{unknown[0][:100]}`.")
-    try:
+    with refusing_invalid():
         export = msgspec.convert(members | {"created_at": request.view.follower.progress.now}, kind, strict=False)
         return export.clean(request.view.settings.networks)
-    except msgspec.ValidationError as error:
-        raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
-    except ValueError as error:
-        raise Refused(str(error)) from None
 
 
 # Whoever names the destination can read there.
@@ -79,21 +81,85 @@ def create_export(request: _Request) -> schemas.CreatedExport:
         has, which = ("an export", "it") if export.max_count == 1 else (f"{export.max_count} exports", "one")
         detail = f"This cluster has {has} of the kind {export.kind} already. Remove {which} first."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
-    if any(map(export.repeats, exports.list_all())):
-        detail = "This cluster has the same export already. A second one would send everything twice."
-        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+    _refuse_repeat(request, export)
     with writing("exports"):
         exports.add(export)
     return cast("schemas.CreatedExport", {**_describe(exports.exporters[export.id]), **export.reveal()})
 
 
-@route("DELETE", "exports/{export_id}")
+@route("GET", "exports/{export_id}", since=FIRST_CHANGES)
+def get_export(request: _Request) -> schemas.Export:
+    """Read an export."""
+    return _describe(_find_exporter(request))
+
+
+@route(
+    "PATCH",
+    "exports/{export_id}",
+    since=FIRST_CHANGES,
+    needs=Scope.READ,
+    own_body=schemas.ExportChange,
+    checks_etag=True,
+)
+def change_export(request: _Request) -> schemas.Export:
+    """Change, pause or resume an export.
+
+    It keeps its position. A new address needs the credentials again. An export with variables needs `variables:read`,
+    except to pause or resume it.
+    """
+    export = earlier = _find_for_change(request)
+    given = request.read_change(schemas.ExportChange)
+    is_paused = given.pop("is_paused", earlier.is_paused)
+    with refusing_invalid():
+        refuse_changes(given, "export", kind=earlier.kind)
+        if given:
+            if given.get("includes_variables", earlier.includes_variables):
+                request.require(Scope.READ_VARIABLES)
+            export = earlier.change(given).clean(request.view.settings.networks)
+            _refuse_repeat(request, export)
+    # Even an equal value makes a revision. Otherwise the ETag would confirm a guessed secret.
+    if given or is_paused != earlier.is_paused:
+        with writing("exports"):
+            request.view.exports.change(export.revise(is_paused=is_paused))
+    return _describe(_find_exporter(request))
+
+
+@route("POST", "exports/{export_id}/rotate-secret", since=FIRST_CHANGES, needs=Scope.READ, checks_etag=True)
+def rotate_export_secret(request: _Request) -> schemas.CreatedExport:
+    """Replace the secret that signs an export's requests.
+
+    Only this response has the new `secret`, which is used at once.
+    """
+    with refusing_invalid():
+        export = _find_for_change(request).rotate_secret()
+    with writing("exports"):
+        request.view.exports.change(export)
+    return cast("schemas.CreatedExport", {**_describe(_find_exporter(request)), **export.reveal()})
+
+
+@route("DELETE", "exports/{export_id}", checks_etag=True)
 def delete_export(request: _Request) -> None:
     """Remove an export.
 
     The destination keeps what it has.
     """
-    if request.name not in request.view.exports.exporters:
-        raise not_found(f"The view has no export {request.name[:100]!r}.")
     with writing("exports"):
-        request.view.exports.delete(request.name)
+        request.view.exports.delete(_find_for_change(request).id)
+
+
+def _find_exporter(request: _Request) -> Exporter:
+    if (exporter := request.view.exports.exporters.get(request.name)) is None:
+        raise not_found(f"The view has no export {request.name[:100]!r}.")
+    return exporter
+
+
+def _find_for_change(request: _Request) -> Export:
+    export = _find_exporter(request).export
+    request.check_etag(export.etag)
+    return export
+
+
+def _refuse_repeat(request: _Request, export: Export) -> None:
+    if any(export.repeats(it) for it in request.view.exports.list_all() if it.id != export.id):
+        detail = "This cluster has the same export already. A second one would send everything twice."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")

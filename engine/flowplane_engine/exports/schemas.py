@@ -5,6 +5,10 @@ from typing import TYPE_CHECKING, Any, TypedDict, get_type_hints
 
 from flowplane_engine.connectors.base import export
 from flowplane_engine.connectors.registry import EXPORTS
+from flowplane_engine.contract.changes import (
+    make_change,
+)
+from flowplane_engine.contract.types import Pausable
 
 
 def _merge(method: str) -> Any:
@@ -28,6 +32,9 @@ else:
     _Destinations, _Options, _Secrets = map(_merge, ("describe_destination", "describe_options", "reveal"))
 
 
+ExportChange = make_change("ExportChange", *EXPORTS.values(), kind=str, is_paused=bool)
+
+
 class Destination(_Destinations):
     """Where an export goes, without its credentials."""
 
@@ -45,7 +52,7 @@ class ExportProgress(TypedDict):
     error_at: datetime | None
 
 
-class Export(_Options, ExportProgress):
+class Export(_Options, ExportProgress, Pausable):
     """An export with its state and lag."""
 
     id: str

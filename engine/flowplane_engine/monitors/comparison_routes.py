@@ -6,6 +6,10 @@ import base64
 import codecs
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.contract.changes import (
+    FIRST_CHANGES,
+    make_etag,
+)
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.events.schemas import FIRST_EVENTS
@@ -15,7 +19,7 @@ from flowplane_engine.monitors.comparison.job import Cases, Variant
 from flowplane_engine.monitors.graph import read_totals
 from flowplane_engine.monitors.routes import MonitorRequest, find_tracker
 from flowplane_engine.monitors.tables import split_numbers
-from flowplane_engine.queries.request import writing
+from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -33,7 +37,15 @@ _NOT_INSTALLED: Final = (
 route = Router[MonitorRequest](FIRST_EVENTS)
 
 
-@route("PUT", "monitors/{monitor_id}/model", own_body=schemas.MonitorModel)
+@route("GET", "monitors/{monitor_id}/model", since=FIRST_CHANGES)
+def get_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
+    """Read the name and the ETag of a monitor's model."""
+    if (comparison := request.view.comparisons.find(find_tracker(request).monitor.id)) is None:
+        raise not_found(_NO_MODEL)
+    return {"model": _describe(comparison.model), "etag": make_etag(comparison.model)}
+
+
+@route("PUT", "monitors/{monitor_id}/model", own_body=schemas.MonitorModel, checks_etag=True)
 def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     """Store or replace a monitor's model.
 
@@ -42,6 +54,7 @@ def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     from flowplane_engine.monitors.comparison.model import ModelError, read_model  # noqa: PLC0415
 
     monitor, (content, file_name) = find_tracker(request).monitor, _read_file(request)
+    _check_etag(request, monitor.id)
     if len(content) > _MAX_MODEL_BYTES:
         raise Refused(f"The file is larger than {_MAX_MODEL_BYTES // 2**20} MiB. Remove what is embedded in it.")
     try:
@@ -52,7 +65,12 @@ def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     stored = StoredModel(content, model.name, file_name, len(model.elements), now)
     with writing("models"):
         request.view.comparisons.put(monitor.id, stored)
-    return {"model": _describe(stored)}
+    return {"model": _describe(stored), "etag": make_etag(stored)}
+
+
+def _check_etag(request: MonitorRequest, monitor_id: str) -> None:
+    comparison = request.view.comparisons.find(monitor_id)
+    request.check_etag(make_etag(comparison.model) if comparison else None)
 
 
 def _read_file(request: MonitorRequest) -> tuple[bytes, str | None]:
@@ -66,10 +84,11 @@ def _read_file(request: MonitorRequest) -> tuple[bytes, str | None]:
         raise Refused("The body is not valid: `content_base64` is not base64.") from None
 
 
-@route("DELETE", "monitors/{monitor_id}/model")
+@route("DELETE", "monitors/{monitor_id}/model", checks_etag=True)
 def delete_monitor_model(request: MonitorRequest) -> None:
     """Remove a monitor's model."""
     monitor = find_tracker(request).monitor
+    _check_etag(request, monitor.id)
     with writing("models"):
         request.view.comparisons.put(monitor.id, None)
 

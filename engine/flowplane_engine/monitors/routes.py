@@ -7,13 +7,16 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 import msgspec
 
+from flowplane_engine.contract.changes import (
+    make_etag,
+)
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.events.schemas import FIRST_EVENTS
 from flowplane_engine.monitors import schemas
 from flowplane_engine.monitors.definition import MAX_MONITORS, Definition, Monitor
 from flowplane_engine.monitors.graph import read_graph, read_totals
-from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -47,6 +50,7 @@ def _describe(request: MonitorRequest, monitor_id: str = "") -> schemas.Monitor:
     return {
         **definition,
         "created_at": to_datetime(tracker.monitor.created_at),
+        "etag": make_etag(tracker.monitor),
         **read_totals(tracker, request.now),
     }
 
@@ -80,13 +84,14 @@ def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
     return _store(request, monitor)
 
 
-@route("PUT", "monitors/{monitor_id}")
+@route("PUT", "monitors/{monitor_id}", checks_etag=True)
 def change_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> schemas.Monitor:
     """Replace a monitor's definition.
 
     Unless only `name` or `end_activities` change, the monitor reads the history again.
     """
     earlier = find_tracker(request).monitor
+    request.check_etag(make_etag(earlier))
     monitor = _read_monitor(body, earlier.id, earlier.created_at)
     if monitor.id != earlier.id:
         raise Refused("A monitor's id cannot change. Leave it out, or create another monitor.")
@@ -95,10 +100,8 @@ def change_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
 
 def _read_monitor(body: Definition, default_id: str, created_at: int) -> Monitor:
     members = msgspec.structs.asdict(body) | {"id": body.id.strip() or default_id}
-    try:
+    with refusing_invalid():
         return Monitor(**members, created_at=created_at).clean()
-    except ValueError as error:
-        raise Refused(str(error)) from None
 
 
 def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
@@ -110,13 +113,14 @@ def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
     return _describe(request, monitor.id)
 
 
-@route("DELETE", "monitors/{monitor_id}")
+@route("DELETE", "monitors/{monitor_id}", checks_etag=True)
 def delete_monitor(request: MonitorRequest) -> None:
     """Delete a monitor.
 
     The events and instances stay.
     """
     monitor = find_tracker(request).monitor
+    request.check_etag(make_etag(monitor))
     with writing("monitors"):
         request.view.comparisons.put(monitor.id, None)
         request.view.monitors.delete(monitor.id)

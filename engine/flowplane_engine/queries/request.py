@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import contextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Generic, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeAlias, TypeVar
+
+import msgspec
 
 from flowplane_engine.contract.requests import Refused, Request
+from flowplane_engine.contract.types import Json
 
 if TYPE_CHECKING:
     import sqlite3
@@ -18,10 +22,28 @@ if TYPE_CHECKING:
     from flowplane_engine.stalls.finder import StallFinder
     from flowplane_engine.stalls.stall import Stall
 
+# A proxy that compresses a response makes its tag weak, or appends the encoding.
+_ETAG: Final = re.compile(r'(?:W/)?"([^"]*?)(?:-+(?:gzip|br|zstd|deflate))?"')
+_EARLIER_NODE: Final = (
+    "The request came through a node of an earlier release, which drops If-Match. Nothing was changed. "
+    "Try again, at the latest after the upgrade."
+)
+
 
 def not_found(detail: str) -> Refused:
     """Return the error for something that the view does not have."""
     return Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
+
+
+@contextmanager
+def refusing_invalid() -> Iterator[None]:
+    """Raise `Refused` if the block finds a setting invalid."""
+    try:
+        yield
+    except msgspec.ValidationError as error:
+        raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
+    except ValueError as error:
+        raise Refused(str(error)) from None
 
 
 @contextmanager
@@ -55,11 +77,30 @@ class FeatureRequest(Request, Generic[_View_co]):
 
     view: _View_co
     now: int
+    if_match: tuple[str, ...] | None = ()
 
     @property
     def database(self) -> sqlite3.Connection:
         """The view's file."""
         return self.view.database
+
+    def read_change(self, kind: type[msgspec.Struct]) -> Json:
+        """Return the members that the body has. `kind` is from `make_change`. Raises `Refused`."""
+        return dict(msgspec.to_builtins(self.read_body(kind)))
+
+    def check_etag(self, etag: str | None) -> None:
+        """Raise `Refused` if `If-Match` names another revision. Something that does not exist has no `etag`."""
+        if self.if_match is None:
+            raise Refused(_EARLIER_NODE, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
+        if not self.if_match:
+            return
+        given = [it.strip() for it in self.if_match if it.strip()]
+        tags = [etag] if given == ["*"] else [f'"{found[1]}"' for it in given if (found := _ETAG.fullmatch(it))]
+        if not 0 < len(tags) == len(given):
+            raise Refused("If-Match must be *, or ETags with their quotes. Nothing was changed.")
+        if etag is None or etag not in tags:
+            detail = "The setting has changed since it was read. Nothing was changed now. Read it again."
+            raise Refused(detail, HTTPStatus.PRECONDITION_FAILED, "FAILED_PRECONDITION")
 
 
 ViewRequest: TypeAlias = FeatureRequest[ReadSide]

@@ -29,6 +29,7 @@ class HttpHead:
     origin: str = ""
     traceparent: str = ""
     event_headers: tuple[tuple[str, str], ...] = ()
+    if_match: str | None = None
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
@@ -36,7 +37,8 @@ class HttpHead:
         names = b"authorization", b"content-type", b"origin", b"traceparent"
         authorization, content_type, origin, traceparent = (fields.get(name, b"").decode("latin-1") for name in names)
         request = method.decode("latin-1"), target.decode("latin-1")
-        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields))
+        if_match = fields[b"if-match"].decode("latin-1") if b"if-match" in fields else None
+        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields), if_match)
 
 
 def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:

@@ -53,10 +53,14 @@ class EntryFile(Generic[_Entry]):
         """Whether no entry is missing. Otherwise data that belongs to no known entry has to stay."""
         return not (self._failure or self._unread or was_set_aside(self._file))
 
-    def write(self, entries: Sequence[_Entry], *, keeps_unread: bool = True) -> None:
-        """Replace the readable entries. Raises `OSError`, also if the file could not be opened."""
+    def check(self) -> None:
+        """Raise `OSError` if the file could not be opened."""
         if self._failure:
             raise OSError(self._failure.errno, self._failure.strerror)
+
+    def write(self, entries: Sequence[_Entry], *, keeps_unread: bool = True) -> None:
+        """Replace the readable entries. Raises `OSError`, also if the file could not be opened."""
+        self.check()
         if self._unread and not keeps_unread:
             set_aside(self._file)
             self._unread = []

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
+from flowplane_engine.contract.changes import OutboundSetting
 from flowplane_engine.contract.protocol import MODELS_FOLDER, Section
 from flowplane_engine.settings.damaged_files import find_damaged_files
 from flowplane_engine.settings.entry_file import EntryFile
@@ -26,8 +28,11 @@ _FIRST_KINDS: Final = {Section.WEBHOOKS: "webhook", Section.EXPORTS: "search"}
 class Entries(Mapping[str, _Entry]):
     """The settings of one section, by their ids. A change that raises `OSError` leaves them as they were."""
 
-    def __init__(self, files: dict[type[_Entry], EntryFile[_Entry]]) -> None:
+    def __init__(self, files: dict[tuple[type[_Entry], bool], EntryFile[_Entry]]) -> None:
+        """`files` are by the class of their entries, and by whether these are paused."""
         self._files = files
+        self._written = {place: file.entries for place, file in files.items()}
+        # After a crash during a move, an entry is in two files. The paused one comes later, and counts.
         self._entries: dict[str, _Entry] = {_read_id(it): it for file in files.values() for it in file.entries}
 
     def __getitem__(self, entry_id: str) -> _Entry:
@@ -41,20 +46,42 @@ class Entries(Mapping[str, _Entry]):
 
     def is_complete(self, kind: type[_Entry] | None = None) -> bool:
         """Return whether no entry, or none of this kind, is missing. Otherwise data without an owner has to stay."""
-        return all(file.is_complete for it, file in self._files.items() if kind in (None, it))
+        return all(file.is_complete for (it, _), file in self._files.items() if kind in (None, it))
 
     def put(self, entry: _Entry) -> None:
         """Add an entry, or replace that of the same id and kind."""
-        self._write(type(entry), {**self._entries, _read_id(entry): entry})
+        self._change({**self._entries, _read_id(entry): entry}, first=_find_place(entry))
 
     def delete(self, entry_id: str) -> None:
         """Delete an entry if it exists."""
         if entry_id in self:
-            self._write(type(self[entry_id]), {key: it for key, it in self.items() if key != entry_id})
+            self._change({key: it for key, it in self.items() if key != entry_id})
 
-    def _write(self, kind: type[_Entry], entries: dict[str, _Entry]) -> None:
-        self._files[kind].write([it for it in entries.values() if type(it) is kind])
+    def check_files(self) -> None:
+        """Raise `OSError` if a file could not be opened."""
+        for file in self._files.values():
+            file.check()
+
+    def _change(self, entries: dict[str, _Entry], first: object = None) -> None:
+        """An entry that moves is written to its new file `first`, so that no crash loses it."""
+        places = sorted(self._files, key=lambda place: place != first)
+        try:
+            self._write(entries, places)
+        except OSError:
+            with suppress(OSError):
+                self._write(self._entries, places[::-1])
+            raise
         self._entries = entries
+
+    def _write(self, entries: dict[str, _Entry], places: list[tuple[type[_Entry], bool]]) -> None:
+        for place in places:
+            if (wanted := [it for it in entries.values() if _find_place(it) == place]) != self._written[place]:
+                self._files[place].write(wanted)
+                self._written[place] = wanted
+
+
+def _find_place(entry: _Entry) -> tuple[type[_Entry], bool]:
+    return type(entry), isinstance(entry, OutboundSetting) and entry.is_paused
 
 
 class SettingsStore:
@@ -68,10 +95,13 @@ class SettingsStore:
     def open(self, section: Section, kinds: type[_Entry] | Mapping[str, type[_Entry]]) -> Entries[_Entry]:
         """Read a section whose entries have one class, or one for each kind."""
         first = _FIRST_KINDS.get(section, "")
-        files = {
-            kind: EntryFile(self._data / (f"{section}.json" if name == first else f"{section}-{name}.json"), kind)
-            for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items()
-        }
+        files = {}
+        for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items():
+            stem = section if name == first else f"{section}-{name}"
+            files[kind, False] = EntryFile(self._data / f"{stem}.json", kind)
+            # Releases before 1.7.0 would run a paused entry, but do not read this file.
+            if "is_paused" in kind.__struct_fields__:
+                files[kind, True] = EntryFile(self._data / f"{stem}-paused.json", kind)
         self._files[section] = list(files.values())
         return Entries(files)
 

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import sqlite3
 from abc import ABC, abstractmethod
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import msgspec
@@ -24,7 +24,7 @@ from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import SECOND, describe_duration, to_datetime
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.connectors.kafka.client import Partition
     from flowplane_engine.connectors.kafka.consumer import Fetched, Record
@@ -57,9 +57,12 @@ class Reader(ABC):
 
     PAGE_RECORDS: ClassVar[int]
 
-    def __init__(self, source: Source, view: Dependencies) -> None:
+    def __init__(self, source: Source, view: Dependencies, store: Callable[[Source], None]) -> None:
         self.source = source
         self.position = Position(view.events.database, source.id, view.follower.progress.now)
+        self.is_taking = False
+        self._is_outdated = False
+        self._store = store
         self._view = view
         self._consumer = Consumer(source.kafka, view.settings.networks, source.topics)
         self._ends: dict[Partition, int] = {}
@@ -88,7 +91,7 @@ class Reader(ABC):
 
     def find_stalls(self) -> list[Stall]:
         """Return the source's stalls."""
-        return [*filter(None, [self._find_lag()]), *self._find_losses()]
+        return [] if self.source.is_paused else [*filter(None, [self._find_lag()]), *self._find_losses()]
 
     def _find_losses(self) -> Iterator[Stall]:
         return find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
@@ -98,15 +101,22 @@ class Reader(ABC):
         if lag_ms < self._view.settings.max_lag_ms:
             return None
         if tally.is_failing:
-            explanation, advice = tally.error or "", f"Remove this cause, or replace the source. {_RETENTION}"
+            explanation, advice = tally.error or "", f"Remove this cause, or edit the source. {_RETENTION}"
         else:
             explanation = "Its topics get records faster than it takes them, or it is still reading their history."
             advice = f"Wait for the load to fall, or give the cluster more CPU. {_RETENTION}"
         summary = f"A Kafka source is {describe_duration(lag_ms)} behind"
         return Stall(Reason.LAGGING_SOURCE, summary, explanation, advice, 0, self._now - lag_ms, subject=self.source.id)
 
+    def change(self, source: Source) -> None:
+        """Use these settings from the next `run` on. One that `is_taking` a page cancels itself after that."""
+        self.source, self._is_outdated = source, True
+
     async def run(self) -> None:
         """Run until this is cancelled."""
+        if self._is_outdated:
+            self._consumer = Consumer(self.source.kafka, self._view.settings.networks, self.source.topics)
+            self._is_outdated, self._pauses, self._ends = False, SOURCE_BACKOFF.pauses(), {}
         with closing(self._consumer):
             while True:
                 if error := await self._try_to_read():
@@ -123,6 +133,8 @@ class Reader(ABC):
         return 0 if since is None else max(self._now - since, 0)
 
     def _find_state(self) -> str:
+        if self.source.is_paused:
+            return "paused"
         if self.position.tally.is_failing:
             return "failing"
         if not self._ends:
@@ -151,6 +163,9 @@ class Reader(ABC):
     async def _find_partitions(self) -> None:
         consumer, position = self._consumer, self.position
         await consumer.refresh()
+        if self.source.has_moved:
+            self._confirm_move()
+        self._forget_removed_topics()
         self._follow_topics()
         new = [partition for partition in consumer.leaders if partition not in position.offsets]
         if new or not position.tally.has_begun:
@@ -161,6 +176,26 @@ class Reader(ABC):
             offsets = await consumer.find_offsets(new, Edge.LATEST if is_latest else Edge.EARLIEST)
             with position.advancing(offsets) as tally:
                 tally.has_begun = True
+
+    def _confirm_move(self) -> None:
+        """In another Kafka the offsets mean nothing, and reading from the beginning would repeat old messages."""
+        known = self.position.tally.topic_ids
+        for topic in self.source.topics:
+            if topic in known and known[topic] != self._consumer.topic_ids.get(topic):
+                self._consumer.check_topics()
+                raise RemoteFailed(
+                    f"The topic {topic} of these servers is not the one that the source has read. "
+                    "Change the servers back, or create a new source for another Kafka."
+                )
+        self.source = msgspec.structs.replace(self.source, has_moved=False)
+        with suppress(OSError):  # the next start checks again
+            self._store(self.source)
+
+    def _forget_removed_topics(self) -> None:
+        position = self.position
+        for topic in {partition.topic for partition in position.offsets} - {*self.source.topics}:
+            position.tally.topic_ids.setdefault(topic, "")  # Kafka before 2.8 has no ids
+            position.forget_topic(topic)
 
     def _follow_topics(self) -> None:
         """Forget the offsets of each topic that was created again, so that its partitions count as new."""
@@ -174,7 +209,7 @@ class Reader(ABC):
                 position.save()
             elif not known and self._consumer.is_missing(topic) and any(it.topic == topic for it in position.offsets):
                 # A broker that is starting says so too, and reading everything again would repeat old messages.
-                explanation = f"The topic {topic} was missing and has no id. If it is a new one, replace the source."
+                explanation = f"The topic {topic} was missing and has no id. If it is new, create the source again."
                 tally.loss = Loss(self._now, _MAYBE_LOST, explanation)
 
     def _leave_topic(self, topic: str) -> None:
@@ -217,7 +252,13 @@ class Reader(ABC):
             raise failure
 
     async def _finish(self, page: Page) -> None:
-        await self._take(page)
+        self.is_taking = True
+        try:
+            await self._take(page)
+        finally:
+            self.is_taking = False
+            if self._is_outdated and (task := asyncio.current_task()):
+                task.cancel()
         self._pauses = SOURCE_BACKOFF.pauses()
         await asyncio.sleep(0)
 

@@ -1,15 +1,23 @@
-"""Lists, creates and deletes sources."""
+"""Lists, creates, changes and deletes sources."""
 
 from __future__ import annotations
 
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Protocol, TypeAlias
 
+from msgspec.structs import replace
+
 from flowplane_engine.connectors.kafka.settings import clean_topic
+from flowplane_engine.contract.changes import (
+    FIRST_CHANGES,
+    merge,
+    refuse_changes,
+)
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.types import Json
 from flowplane_engine.events.schemas import FIRST_EVENTS
-from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, writing
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.sources import schemas
 from flowplane_engine.sources.source import MessageRule, Source
 from flowplane_engine.sources.sources import MAX_SOURCES
@@ -34,12 +42,14 @@ def _describe(reader: Reader) -> schemas.Source:
     source = reader.source
     return {
         "id": source.id,
-        "kind": "messages" if source.message else "events",
+        "kind": source.kind,
         "kafka": source.kafka.describe(),
         "topics": source.topics,
         "start": source.start,
         "message": source.message,
         "created_at": to_datetime(source.created_at),
+        "is_paused": source.is_paused,
+        "etag": source.etag,
         **reader.describe(),
     }
 
@@ -69,7 +79,8 @@ def _make_source(body: schemas.NewSource, view: ReadSide) -> Source:
 @route("GET", "sources")
 def list_sources(request: _Request) -> schemas.Sources:
     """List sources with their state and lag."""
-    items = [_describe(reader) for reader in request.view.sources.readers.values()]
+    readers = sorted(request.view.sources.readers.values(), key=lambda it: it.source.created_at)
+    items = [_describe(reader) for reader in readers]
     return {"items": items, "total": len(items)}
 
 
@@ -80,29 +91,90 @@ def create_source(request: _Request, body: schemas.NewSource) -> schemas.Source:
     No response has the credentials.
     """
     view = request.view
-    try:
+    with refusing_invalid():
         source = _make_source(body, view)
-    except ValueError as error:
-        raise Refused(str(error)) from None
     if len(view.sources.readers) >= MAX_SOURCES:
         detail = f"A cluster has at most {MAX_SOURCES} sources. Remove one, or give one source several topics."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    if any(source.repeats(reader.source) for reader in view.sources.readers.values()):
-        detail = "This cluster has the same source already. To read its topics again, remove it first."
-        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+    _refuse_repeat(request, source)
     if not view.events.has_room:
         raise Refused("The cluster's disk is nearly full. Free some space first.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("sources"):
         return _describe(view.sources.add(source))
 
 
-@route("DELETE", "sources/{source_id}")
+@route("GET", "sources/{source_id}", since=FIRST_CHANGES)
+def get_source(request: _Request) -> schemas.Source:
+    """Read a source."""
+    return _describe(_find_reader(request))
+
+
+@route(
+    "PATCH",
+    "sources/{source_id}",
+    since=FIRST_CHANGES,
+    needs=Scope.READ,
+    own_body=schemas.SourceChange,
+    checks_etag=True,
+)
+def change_source(request: _Request) -> schemas.Source:
+    """Change, pause or resume a source.
+
+    It keeps its offsets, so new servers must belong to the same Kafka. They need the password again.
+    """
+    reader = _find_reader(request)
+    request.check_etag(reader.source.etag)
+    source, given = reader.source, request.read_change(schemas.SourceChange)
+    is_paused = given.pop("is_paused", source.is_paused)
+    with refusing_invalid():
+        refuse_changes(given, "source", kind=source.kind, start=source.start)
+        if given:
+            source = _merge_source(source, given, request.view)
+            _check_offsets(reader, source)
+            _refuse_repeat(request, source)
+    if given or is_paused != source.is_paused:
+        with writing("sources"):
+            request.view.sources.change(source.revise(is_paused=is_paused))
+    return _describe(reader)
+
+
+@route("DELETE", "sources/{source_id}", checks_etag=True)
 def delete_source(request: _Request) -> None:
     """Remove a source.
 
     Its events and messages stay.
     """
-    if request.name not in request.view.sources.readers:
-        raise not_found(f"The view has no source {request.name[:100]!r}.")
+    request.check_etag(_find_reader(request).source.etag)
     with writing("sources"):
         request.view.sources.delete(request.name)
+
+
+def _find_reader(request: _Request) -> Reader:
+    if (reader := request.view.sources.readers.get(request.name)) is None:
+        raise not_found(f"The view has no source {request.name[:100]!r}.")
+    return reader
+
+
+def _refuse_repeat(request: _Request, source: Source) -> None:
+    if any(source.repeats(it.source) for key, it in request.view.sources.readers.items() if key != source.id):
+        detail = "This cluster has the same source already. To read its topics again, remove it first."
+        raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
+
+
+def _merge_source(earlier: Source, given: Json, view: ReadSide) -> Source:
+    source = merge(earlier, given | {"topics": _clean_topics(given.get("topics", earlier.topics))})
+    kafka = earlier.kafka.change(given.get("kafka", {})).clean(view.settings.networks)
+    has_moved = earlier.has_moved or {*kafka.servers} != {*earlier.kafka.servers}
+    return replace(source, kafka=kafka, message=source.message.clean() if source.message else None, has_moved=has_moved)
+
+
+def _check_offsets(reader: Reader, source: Source) -> None:
+    """Raise `ValueError` if the reader would not know where to continue."""
+    earlier, position = reader.source, reader.position
+    if source.start == "latest" and position.tally.has_begun and not {*source.topics} <= {*earlier.topics}:
+        raise ValueError("This source would read a new topic's old records too. Create another source for that topic.")
+    if position.offsets and not position.tally.topic_ids and {*source.kafka.servers}.isdisjoint(earlier.kafka.servers):
+        raise ValueError(
+            "The source knows no ids of its topics, so it cannot tell whether its offsets fit other servers. "
+            "Keep one of the servers in the list, or create another source."
+        )

@@ -7,7 +7,10 @@ from typing import Annotated, Final, Literal, NotRequired, TypedDict
 import msgspec
 
 from flowplane_engine.connectors.kafka.settings import Kafka, KafkaConnection
-from flowplane_engine.contract.types import Input, about
+from flowplane_engine.contract.changes import (
+    make_change,
+)
+from flowplane_engine.contract.types import Input, Pausable, about
 from flowplane_engine.sources.source import MessageRule
 
 MAX_TOPICS: Final = 20
@@ -26,6 +29,9 @@ class NewSource(Input, kw_only=True):
         about("`earliest`, the default for events, or `latest`, that for messages.", enum=None),
     ] = None
     message: Annotated[MessageRule | None, about("Only for messages.")] = None
+
+
+SourceChange = make_change("SourceChange", NewSource, is_paused=bool)
 
 
 class Skip(msgspec.Struct, frozen=True):
@@ -53,7 +59,7 @@ class SourceProgress(TypedDict):
     warnings: NotRequired[list[str]]
 
 
-class Source(SourceProgress):
+class Source(SourceProgress, Pausable):
     """A source, without its credentials."""
 
     id: str

@@ -8,6 +8,9 @@ from typing import Annotated, Final, Literal
 import msgspec
 
 from flowplane_engine.connectors.kafka.settings import KafkaConnection
+from flowplane_engine.contract.changes import (
+    OutboundSetting,
+)
 from flowplane_engine.contract.types import about
 from flowplane_engine.events.keys import clean_path
 
@@ -37,8 +40,12 @@ class MessageRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
         return msgspec.structs.replace(self, name=self.name.strip(), correlation_key=key)
 
 
-class Source(msgspec.Struct, frozen=True, kw_only=True):
-    """With a `message` it publishes messages, and otherwise it stores events."""
+class Source(OutboundSetting, frozen=True, kw_only=True):
+    """With a `message` it publishes messages, and otherwise it stores events.
+
+    Attributes:
+        has_moved: its servers have changed, and have yet to show that they have the topics of its offsets.
+    """
 
     id: str = msgspec.field(default_factory=lambda: f"so_{secrets.token_hex(8)}")
     kafka: KafkaConnection
@@ -46,6 +53,12 @@ class Source(msgspec.Struct, frozen=True, kw_only=True):
     start: Literal["earliest", "latest"]
     message: MessageRule | None
     created_at: int
+    has_moved: bool = False
+
+    @property
+    def kind(self) -> str:
+        """What it makes of records."""
+        return "messages" if self.message else "events"
 
     def repeats(self, other: Source) -> bool:
         """Return whether the other one does the same with the same topics."""

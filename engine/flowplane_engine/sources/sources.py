@@ -44,6 +44,16 @@ class Sources:
         self._has_changed.set()
         return reader
 
+    def change(self, source: Source) -> None:
+        """Replace a source, which continues at its offsets. Raises `OSError`."""
+        self._stored.put(source)
+        reader = self.readers[source.id]
+        reader.change(source)
+        # Half a page would be published again, and after a long pause the engine no longer knows its messages.
+        if source.id in self._tasks and not reader.is_taking:
+            self._tasks[source.id].cancel()
+        self._has_changed.set()
+
     def delete(self, source_id: str) -> None:
         """Delete a source with its offsets. Its events stay. Raises `OSError`."""
         self._stored.delete(source_id)
@@ -59,11 +69,13 @@ class Sources:
         """Run until this is cancelled."""
         try:
             while True:
-                for source_id in self.readers.keys() - self._tasks.keys():
+                active = {key for key, reader in self.readers.items() if not reader.source.is_paused}
+                for source_id in active - self._tasks.keys():
                     self._tasks[source_id] = task = asyncio.create_task(self.readers[source_id].run())
                     task.add_done_callback(lambda _: self._has_changed.set())
                 await self._has_changed.wait()
                 self._has_changed.clear()
+                self._tasks = {key: task for key, task in self._tasks.items() if not task.cancelled()}
                 for task in self._tasks.values():
                     if task.done():
                         task.result()
@@ -74,4 +86,4 @@ class Sources:
     def _open(self, source: Source) -> Reader:
         from flowplane_engine.sources.kinds import EventReader, MessageReader  # noqa: PLC0415
 
-        return MessageReader(source, self._view) if source.message else EventReader(source, self._view)
+        return (MessageReader if source.message else EventReader)(source, self._view, self._stored.put)

@@ -43,8 +43,8 @@ _MAX_BYTES: Final = 6 * 1024 * 1024
 def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client."""
     try:
-        route, name = _find_route(call.method, call.target.partition("?")[0])
-        request = _read_request(view, call, name)
+        route, name = _find_route(call.http_method, call.target.partition("?")[0])
+        request = _read_request(view, call, name, checks_etag=route.checks_etag)
         with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
             result = route.run(request) or {}
         return _describe_result(view, result)
@@ -60,10 +60,14 @@ async def respond_to_events(view: View, call: ClientRequest) -> Response:
         return _describe_error(error)
 
 
-def _read_request(view: View, call: ClientRequest, name: str) -> FeatureRequest[View]:
+def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bool = False) -> FeatureRequest[View]:
     now = view.follower.as_of or view.follower.progress.now
     parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
-    return FeatureRequest(name, parameters, call.body, call.scopes, view, now)
+    if_match = call.if_match
+    # Flowplane's API sends the header as a parameter, which no forwarding node drops.
+    if checks_etag and not if_match and "if_match" in parameters:
+        if_match = tuple(",".join(parameters.pop("if_match")).split(","))
+    return FeatureRequest(name, parameters, call.body, call.scopes, view, now, if_match)
 
 
 def _describe_result(view: View, result: Json) -> Response:
@@ -75,7 +79,7 @@ def _describe_result(view: View, result: Json) -> Response:
     }
     if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
         raise Refused("The answer would be too large. Ask for fewer items with limit.")
-    return Response(HTTPStatus.OK, body)
+    return Response(HTTPStatus.OK, body, etag=result.get("etag", ""))
 
 
 def _describe_error(error: Exception) -> Response:

@@ -10,9 +10,9 @@ from tests.rest.client import Rest, result_of
 class ViewClient(Rest):
     """Commands go to the REST interface, and questions to the view."""
 
-    def request(self, method, path, *, json=None, token=None, **parameters):
+    def request(self, method, path, *, json=None, token=None, headers=(), **parameters):
         url = self.http.base_url.copy_with(path=f"/view/v1/{path}")
-        headers = {"authorization": f"Bearer {token}"} if token else {}
+        headers = dict(headers) | ({"authorization": f"Bearer {token}"} if token else {})
         return self.http.request(method, url, params=parameters, json=json, headers=headers)
 
     def ask(self, path, **parameters):

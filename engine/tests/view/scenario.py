@@ -60,10 +60,12 @@ class ViewScenario(Scenario):
         """Note that a worker has been connected for this long."""
         store_presence(self.database, job_type, name, self.now - seconds * 1000, self.now)
 
-    def request(self, path, scopes=None, method="GET", body=None, **parameters):
+    def request(self, path, scopes=None, method="GET", body=None, if_match=None, **parameters):
         self.view.follower.progress.now, self.view.follower.as_of = self.now + self.lag_ms, self.now
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
-        response = respond(self.view, ClientRequest(method, target, content, scopes))
+        call = ClientRequest(method, target, content, scopes)
+        call.set_precondition(if_match)
+        response = respond(self.view, call)
         if response.status == 200 and scopes is None:
             check_type(match_path(ROUTES, path)[0][method], json.loads(response.body))
         return response

@@ -7,6 +7,9 @@ from typing import ClassVar, Final
 
 import msgspec
 
+from flowplane_engine.contract.changes import (
+    OutboundSetting,
+)
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.rules import HttpRules
 from flowplane_engine.outbound.signatures import make_secret
@@ -18,7 +21,7 @@ _FIRST_REASONS: Final = ("lagging_view", "incident", "overdue_timer", "no_worker
 LATER_REASONS: Final = tuple(reason for reason in Reason if reason not in _FIRST_REASONS)
 
 
-class Channel(msgspec.Struct, frozen=True, kw_only=True):
+class Channel(OutboundSetting, frozen=True, kw_only=True):
     """Where alerts go. An empty filter lets all of them pass."""
 
     kind: ClassVar[str]

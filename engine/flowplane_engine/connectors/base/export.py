@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import secrets
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple, Self, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.types import about, list_public_fields
+from flowplane_engine.contract.changes import (
+    OutboundSetting,
+    merge,
+)
+from flowplane_engine.contract.types import Json, about, list_public_fields
 
 if TYPE_CHECKING:
     import sqlite3
@@ -29,7 +33,7 @@ class Dependencies(NamedTuple):
     settings: ViewSettings
 
 
-class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
+class Export(OutboundSetting, frozen=True, kw_only=True, tag_field="kind"):
     """What goes where. A kind is a subclass with a tag, whose fields are those of its request.
 
     Where a kind overrides `describe_destination`, `describe_options` or `reveal`, it returns a `TypedDict`. The
@@ -75,6 +79,21 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         """Return a new export without what people add in typing and pasting. Raises `ValueError`."""
         raise NotImplementedError
 
+    def change(self, given: Json) -> Self:
+        """Return it with these members, not yet cleaned. Raises `ValueError`.
+
+        A kind with credentials overrides this, and calls `require_again` if their address changes.
+        """
+        return merge(self, given)
+
+    def needs_copy(self, earlier: Self) -> bool:
+        """Return whether the history must be sent again after a change."""
+        return False
+
+    def rotate_secret(self) -> Self:
+        """Return it with a new secret for signatures. Raises `ValueError`."""
+        raise ValueError("Only an export of events to a webhook has a signing secret. Change the credentials instead.")
+
     def describe_destination(self) -> Mapping[str, object]:
         """Return what may be shown of its destination."""
         raise NotImplementedError
@@ -84,7 +103,7 @@ class Export(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"):
         return {}
 
     def reveal(self) -> Mapping[str, object]:
-        """Return what only the response to its creation shows."""
+        """Return what only the responses to its creation and to a rotation show."""
         return {}
 
     def connect(self, view: Dependencies) -> tuple[Feed[Any], Destination[Any]]:

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, ClassVar, TypedDict
+from typing import TYPE_CHECKING, Annotated, ClassVar, Self, TypedDict
 
 import msgspec
 from msgspec.structs import replace
 
-from flowplane_engine.connectors.base.event_types import PREFIX, choose_types
+from flowplane_engine.connectors.base.event_types import PREFIX, VARIABLE_SET, choose_types
 from flowplane_engine.connectors.base.export import Export
 from flowplane_engine.connectors.events.settings import EventsDestination, ShownDestination
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.changes import (
+    merge,
+    refuse_changes,
+)
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.events.origin import name_source
 from flowplane_engine.outbound.signatures import make_secret
 
@@ -59,8 +63,21 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             destination=destination,
             types=choose_types(self.types, includes_variables=self.includes_variables),
             processes=tuple(dict.fromkeys(filter(None, map(str.strip, self.processes)))),
-            secret=make_secret() if destination.url else "",
+            secret=(self.secret or make_secret()) if destination.url else "",
         )
+
+    def change(self, given: Json) -> Self:
+        """A new destination or filter applies from the position on. Raises `ValueError`."""
+        refuse_changes(given, "export", includes_history=self.includes_history)
+        changed = replace(merge(self, given), destination=self.destination.change(given.get("destination", {})))
+        if "types" in given:
+            return changed
+        # Cleaning adds this type again if variables are included. An empty filter would let all types pass.
+        return replace(changed, types=tuple(it for it in self.types if it != VARIABLE_SET) or self.types)
+
+    def rotate_secret(self) -> Self:
+        """Raises `ValueError` for Kafka."""
+        return self.revise(secret=make_secret()) if self.secret else super().rotate_secret()
 
     def describe_destination(self) -> ShownDestination:
         """Leave the credentials out."""

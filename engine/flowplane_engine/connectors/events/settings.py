@@ -8,7 +8,10 @@ import msgspec
 
 from flowplane_engine.connectors.base.export import Origin
 from flowplane_engine.connectors.kafka.settings import Kafka, KafkaConnection, clean_topic
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.changes import (
+    merge,
+)
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
@@ -45,6 +48,13 @@ class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         if self.kafka:
             return {"kafka": self.kafka.describe(), "topic": self.topic}
         return {"origin": parse_url(self.url, allows_http=True).origin}
+
+    def change(self, given: Json) -> EventsDestination:
+        """Return the settings with these members, not yet cleaned. Raises `ValueError`."""
+        if self.kafka and given.get("url"):
+            raise ValueError("An export to Kafka cannot become one to a webhook. Create another export.")
+        kafka = self.kafka.change(given.get("kafka", {})) if self.kafka else None
+        return msgspec.structs.replace(merge(self, given), kafka=kafka)
 
     def clean(self, networks: Sequence[str]) -> EventsDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""

@@ -7,7 +7,11 @@ from typing import TYPE_CHECKING, Annotated, Final, Self, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.changes import (
+    merge,
+    require_again,
+)
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import UNENCRYPTED, is_allowed, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
@@ -62,6 +66,15 @@ class KafkaConnection(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
             "tls": self.tls,
             "sasl_mechanism": self.sasl_mechanism or None,
         }
+
+    def change(self, given: Json) -> Self:
+        """Return the settings with these members, not yet cleaned. Raises `ValueError`."""
+        if given.get("username") == "":
+            given = {"password": "", "sasl_mechanism": ""} | given
+        changed = merge(self, given)
+        if not {*changed.servers} <= {*self.servers} or (self.tls and not changed.tls):
+            require_again(given, password=self.password)
+        return changed
 
     def clean(self, networks: Sequence[str]) -> Self:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`.

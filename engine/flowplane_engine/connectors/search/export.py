@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, ClassVar, Self
 
 from msgspec.structs import replace
 
 from flowplane_engine.connectors.base.export import Export
 from flowplane_engine.connectors.search.settings import SearchDestination, ShownDestination
+from flowplane_engine.contract.changes import (
+    merge,
+)
+from flowplane_engine.contract.types import Json
 from flowplane_engine.outbound.addresses import check_url
 
 if TYPE_CHECKING:
@@ -31,6 +35,16 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
         destination = self.destination.clean()
         check_url(destination.url, networks)
         return replace(self, destination=destination)
+
+    def change(self, given: Json) -> Self:
+        """Raises `ValueError`."""
+        return replace(merge(self, given), destination=self.destination.change(given.get("destination", {})))
+
+    def needs_copy(self, earlier: Self) -> bool:
+        """Other indices lack the earlier documents, and so far none may have had the variables."""
+        new, old = self.destination, earlier.destination
+        has_moved = (new.url, new.index_prefix) != (old.url, old.index_prefix)
+        return has_moved or (self.includes_variables and not earlier.includes_variables)
 
     def describe_destination(self) -> ShownDestination:
         """Leave the credentials out."""

@@ -27,8 +27,8 @@ _BULK: Final = "POST _bulk?filter_path=items.index.status,items.index.error.type
 # These are a document's own fault. Any other error may pass, even with the status 400.
 _REJECTIONS: Final = ("mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception")
 _TAKEN: Final = (
-    "The search server has an index template with the name of this prefix, which is not this cluster’s. Set the export "
-    "up with another prefix, or delete that template and its indices."
+    "The search server has an index template with the name of this prefix, which is not this cluster’s. Give the "
+    "export another prefix, or delete that template and its indices."
 )
 
 

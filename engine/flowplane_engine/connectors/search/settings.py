@@ -9,7 +9,11 @@ from typing import Annotated, Final, TypedDict
 import msgspec
 
 from flowplane_engine.connectors.base.export import Origin
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.changes import (
+    merge,
+    require_again,
+)
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 
@@ -53,6 +57,17 @@ class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
             "authentication": "api_key" if self.api_key else "basic",
             "index_prefix": self.index_prefix,
         }
+
+    def change(self, given: Json) -> SearchDestination:
+        """Return the settings with these members. One way to sign in replaces the other. Raises `ValueError`."""
+        if given.get("api_key"):
+            given = {"username": "", "password": ""} | given
+        elif given.get("password"):
+            given = {"api_key": ""} | given
+        changed = merge(self, given)
+        if parse_url(changed.url.strip()).origin != parse_url(self.url).origin:
+            require_again(given, password=self.password, api_key=self.api_key)
+        return changed
 
     def clean(self) -> SearchDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""

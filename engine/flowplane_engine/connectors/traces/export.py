@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, ClassVar, TypedDict
+from typing import TYPE_CHECKING, Annotated, ClassVar, Self, TypedDict
 
 from msgspec.structs import replace
 
 from flowplane_engine.connectors.base.export import Export
 from flowplane_engine.connectors.traces.settings import ShownDestination, TracesDestination
+from flowplane_engine.contract.changes import (
+    merge,
+)
 from flowplane_engine.contract.protocol import Tracing
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.outbound.addresses import check_url
 
@@ -47,6 +50,10 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
         destination = self.destination.clean()
         check_url(destination.url, networks, allows_http=True)
         return replace(self, destination=destination)
+
+    def change(self, given: Json) -> Self:
+        """Raises `ValueError`."""
+        return replace(merge(self, given), destination=self.destination.change(given.get("destination", {})))
 
     def describe_destination(self) -> ShownDestination:
         """Leave the credentials out."""

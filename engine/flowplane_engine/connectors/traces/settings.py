@@ -8,7 +8,11 @@ from urllib.parse import urlsplit
 import msgspec
 
 from flowplane_engine.connectors.base.export import Origin
-from flowplane_engine.contract.types import about
+from flowplane_engine.contract.changes import (
+    merge,
+    require_again,
+)
+from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 from flowplane_engine.outbound.rules import clean_header
@@ -48,6 +52,16 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         """Return what may be shown."""
         origin = parse_url(self.url, allows_http=True).origin
         return {"origin": origin, "format": self.format, "service_name": self.service_name}
+
+    def change(self, given: Json) -> TracesDestination:
+        """Return the settings with these members, not yet cleaned. Raises `ValueError`."""
+        target = parse_url(self.url, allows_http=True)
+        if given.get("format", self.format) != self.format and target.path == _DEFAULT_PATHS[self.format]:
+            given = {"url": target.origin} | given
+        changed = merge(self, given)
+        if parse_url(changed.url.strip(), allows_http=True).origin != target.origin:
+            require_again(given, headers=self.headers)
+        return changed
 
     def clean(self) -> TracesDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""

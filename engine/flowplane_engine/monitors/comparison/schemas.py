@@ -5,7 +5,7 @@ from typing import Annotated, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.types import Input, about
+from flowplane_engine.contract.types import Input, Tagged, about
 
 
 class MonitorModel(Input, kw_only=True):
@@ -24,8 +24,8 @@ class Model(TypedDict):
     stored_at: datetime
 
 
-class StoredModel(TypedDict):
-    """The model that was just stored."""
+class StoredModel(Tagged):
+    """A monitor's model."""
 
     model: Model
 

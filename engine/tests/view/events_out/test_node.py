@@ -1,4 +1,4 @@
-"""A running node exports through an outage, a killed view and a rebuild."""
+"""A running node exports through a pause with a new secret, an outage, a killed view and a rebuild."""
 
 import json
 import shutil
@@ -37,11 +37,24 @@ def test_both_destinations_get_every_event_in_order(tmp_path, kafka):
 
         client.deploy(ONE_TASK)
         client.ask("exports")
-        secret = create(url=receiver.url("/events"), ca_certificate=receiver.certificate.read_text())["secret"]
+        export = create(url=receiver.url("/events"), ca_certificate=receiver.certificate.read_text())
+        path, secret = f"exports/{export['id']}", export["secret"]
         with Relay(kafka.relay_address, kafka.relayed_address):
             create(kafka={"bootstrap_servers": kafka.relayed_address, "tls": False}, topic=topic)
             keys.append(client.start())
             check_both()
+
+            guard = {"If-Match": client.request("GET", path).headers["ETag"]}
+            paused = result_of(client.request("PATCH", path, json={"is_paused": True}, headers=guard))
+            assert client.request("DELETE", path, headers=guard).status_code == 412
+            receiver.requests.clear()
+            connections, keys = receiver.connections, [client.start()]
+            wait_until(lambda: list_states() == {("paused", True), ("current", False)})
+            secret = result_of(client.request("POST", f"{path}/rotate-secret"))["secret"]
+            assert (secret != export["secret"], receiver.connections) == (True, connections)
+            result_of(client.request("PATCH", path, json={"is_paused": False}))
+            check_both()
+            assert client.ask(path)["sent_count"] == paused["sent_count"] + len(STEPS)
 
         receiver.statuses["/events"] = [503] * 100
         keys += [client.start() for _ in range(3)]

@@ -56,6 +56,32 @@ def test_events_of_each_mode_and_codec_arrive_once_over_tls_with_sasl(client, ka
     assert [word for word in (PASSWORD, *topics, "zoë") if word in node.errors] == []
 
 
+def test_a_source_keeps_its_offsets_through_changes_and_refuses_a_foreign_topic(client, kafka):
+    def change(**members):
+        return client.request("PATCH", f"sources/{source}", json=members)
+
+    topic, dropped = kafka.create_topic(), kafka.create_topic()
+    source = client.add(topic, dropped, start="latest")
+    client.wait_for(source, state="current")
+    assert result_of(change(is_paused=True, topics=topic))["state"] == "paused"
+    assert_refused(change(topics=[topic, dropped]), 400, "old records")
+    kafka.send(topic, event(0, "changed"))
+    settings = {"bootstrap_servers": kafka.sasl_address, "tls": True, "ca_certificate": kafka.certificate}
+    settings |= {"username": USERNAME, "password": "expired", "sasl_mechanism": "scram-sha-512"}
+    result_of(change(is_paused=False, kafka=settings))
+    client.wait_for(source, state="failing", taken_count=0)
+    etag = result_of(change(kafka={"password": PASSWORD}))["etag"]
+    client.wait_for(source, state="current", taken_count=1, repeated_count=0, etag=etag)
+
+    # A topic that is created again has another id, as has one of the same name in another Kafka.
+    result_of(change(is_paused=True))
+    administer(kafka, "delete_topics", [topic])
+    kafka.send(topic, event(1, "changed"))
+    plain = {"bootstrap_servers": kafka.address, "tls": False, "ca_certificate": "", "username": ""}
+    result_of(change(is_paused=False, kafka=plain))
+    wait_until(lambda: "is not the one" in client.wait_for(source, state="failing", taken_count=1)["error"])
+
+
 def test_an_event_without_a_time_has_that_of_its_record(client, kafka):
     topic = kafka.create_topic(config={"retention.ms": "-1"})
     values = event(1, "times"), event(2, "times", time="2021-01-01T00:00:00Z")

@@ -7,7 +7,7 @@ import time
 import pytest
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.connectors.kafka.consumer import Record
-from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.contract.protocol import Response, ViewSettings
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.kinds import EventReader, MessageReader
 from flowplane_engine.sources.reader import Page
@@ -46,7 +46,7 @@ def test_a_form_that_is_sent_again_creates_nothing(scenario, path, body):
 def test_an_event_is_received_at_its_arrival_although_the_node_is_idle(scenario, monkeypatch):
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None))
+    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None), None)
     later = time.monotonic() + 4
     monkeypatch.setattr(time, "monotonic", lambda: later)
 
@@ -62,7 +62,25 @@ def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
 
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command))
+    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command), None)
     with pytest.raises(ChannelClosed):
         asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))
     assert reader.position.offsets == {}
+
+
+def test_a_pause_lets_the_page_finish_so_that_no_message_is_published_twice(scenario):
+    async def send_command(_):
+        scenario.ask(f"sources/{source_id}", method="PATCH", body={"is_paused": True})
+        await asyncio.sleep(0)
+        return Response(200)
+
+    async def take():
+        sources._tasks[source_id] = asyncio.current_task()
+        await reader._finish(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1}))
+
+    sources, source_id, partition = scenario.view.sources, create(scenario), Partition("a", 0)
+    reader = sources.readers[source_id]
+    reader._view = reader._view._replace(send_command=send_command)
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(take())
+    assert reader.position.offsets == {partition: 1}

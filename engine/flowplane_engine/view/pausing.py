@@ -1,0 +1,26 @@
+"""Keeps a copy of a cluster away from the receivers and topics of its original."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.connectors.registry import CHANNELS, EXPORTS
+from flowplane_engine.contract.protocol import Section
+from flowplane_engine.sources.source import Source
+
+if TYPE_CHECKING:
+    from flowplane_engine.settings.store import Entries, SettingsStore
+
+
+def pause_outbound(store: SettingsStore) -> None:
+    """Pause all webhooks, exports and sources, before a `View` reads them. Raises `OSError`, and can be repeated."""
+    sections: list[Entries[Any]] = [
+        store.open(Section.WEBHOOKS, CHANNELS),
+        store.open(Section.EXPORTS, EXPORTS),
+        store.open(Section.SOURCES, Source),
+    ]
+    for entries in sections:
+        entries.check_files()
+        for entry in list(entries.values()):
+            # Storing a paused one completes a move that a crash has interrupted.
+            entries.put(entry if entry.is_paused else entry.revise(is_paused=True))
