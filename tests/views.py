@@ -146,8 +146,8 @@ class ViewEngine:
         delivery = self.request("POST", f"/view/v1/webhooks/{webhook_id}/test").json()
         return {"webhook_id": webhook_id, "delivery_id": str(delivery["id"])}
 
-    def add_export(self):
-        body = {"kind": "search", "destination": self.destination}
+    def add_export(self, kind="search"):
+        body = {"kind": kind, "destination": self.destination if kind == "search" else {"url": self.webhook_url}}
         return {"export_id": self.request("POST", "/view/v1/exports", json=body).json()["id"]}
 
     def delete_exports(self):

@@ -18,7 +18,7 @@ from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.domain.enums import OperationKind
-from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
+from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, StaleGeneration, ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ViewRoute
 from tenants import tokens
@@ -30,6 +30,7 @@ _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.NOT_FOUND: NotFound,
     HTTPStatus.METHOD_NOT_ALLOWED: NotFound,
     HTTPStatus.CONFLICT: Conflict,
+    HTTPStatus.PRECONDITION_FAILED: StaleGeneration,
     HTTPStatus.UNPROCESSABLE_ENTITY: SearchTooBroad,
     HTTPStatus.INSUFFICIENT_STORAGE: Conflict,
 }

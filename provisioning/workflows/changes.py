@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from functools import partial
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from django.db import transaction
 
@@ -25,7 +25,13 @@ from tenants.roles import Permission
 
 
 def change(
-    actor: Actor, cluster: ClusterDetail, operation: str, name: object = "", body: Mapping[str, Any] | None = None
+    actor: Actor,
+    cluster: ClusterDetail,
+    operation: str,
+    name: object = "",
+    body: Mapping[str, Any] | None = None,
+    *,
+    if_match: str | None = None,
 ) -> Json:
     """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
 
@@ -39,7 +45,7 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
-    return _run(actor, cluster, route, str(name), content)
+    return _run(actor, cluster, route, str(name), content, _check_precondition(cluster, route, if_match))
 
 
 def list_permissions(route: ViewRoute) -> list[Permission]:
@@ -63,8 +69,29 @@ def _check_name(route: ViewRoute, name: str) -> None:
         raise NotFound("This cluster has no such monitor.")
 
 
-def _run(actor: Actor, cluster: ClusterDetail, route: ViewRoute, name: str, body: Json) -> Json:
-    call = partial(send, actor, cluster, route, route.fill(quote(name, safe="", errors="replace")), encode(body))
+def _check_precondition(cluster: ClusterDetail, route: ViewRoute, if_match: str | None) -> str | None:
+    """Return the `If-Match` to send. An earlier engine would ignore it, also one whose upgrade has not finished."""
+    if if_match is None or not route.if_match_since:
+        return None
+    if not re.fullmatch(r"[\t -~]{1,2000}", if_match):
+        raise InvalidRequest("If-Match must be *, or ETags with their quotes. Nothing was changed.", field="If-Match")
+    rollout = cluster.situation.rollout
+    previous = rollout.previous_release if rollout and not rollout.is_committed else ""
+    for release in filter(None, (cluster.situation.release, previous)):
+        if refusal := policy.release_refusal(release, route.if_match_since, "cannot check If-Match"):
+            if if_match.strip() == "*":  # every engine checks that the setting exists
+                return None
+            raise refusal
+    return if_match
+
+
+def _run(
+    actor: Actor, cluster: ClusterDetail, route: ViewRoute, name: str, body: Json, if_match: str | None = None
+) -> Json:
+    target = route.fill(quote(name, safe="", errors="replace"))
+    # A node of an earlier release drops the header when it forwards a request, but keeps this parameter.
+    target += f"?{urlencode({'if_match': if_match})}" if if_match else ""
+    call = partial(send, actor, cluster, route, target, encode(body))
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return call()
     rule = RULES[route.id]

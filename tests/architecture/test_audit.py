@@ -125,10 +125,11 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"])) | engine.add_webhook()
         engine.delete_exports()
         if "export_id" in route.pattern:
-            ids |= engine.add_export()
+            ids |= engine.add_export("events")
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
         if "source_id" in route.pattern:
+            engine.delete_sources()
             ids |= engine.add_source()
         if "/repairs/new/" in route.pattern or "process" in route.pattern or action == "cancel-instances":
             engine.deploy("orders")

@@ -9,7 +9,8 @@ from urllib.parse import quote
 from uuid import UUID
 
 from django.db import transaction
-from drf_spectacular.utils import OpenApiResponse, PolymorphicProxySerializer, extend_schema
+from drf_spectacular.types import OpenApiTypes
+from drf_spectacular.utils import OpenApiParameter, OpenApiResponse, PolymorphicProxySerializer, extend_schema
 from rest_framework.permissions import SAFE_METHODS
 from rest_framework.request import Request
 from rest_framework.response import Response
@@ -21,9 +22,13 @@ from provisioning.api.view.requests import make_body, make_kinds, make_query, re
 from provisioning.api.view.responses import make_response
 from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.changes import list_permissions
-from provisioning.workflows.contract import ROUTES, ViewRoute
+from provisioning.workflows.contract import RESPONSES, ROUTES, Json, ViewRoute
 from tenants.api.idempotency import KEY_HEADER
 from tenants.api.strict import accepts
+
+_IF_MATCH = OpenApiParameter(
+    "If-Match", str, OpenApiParameter.HEADER, description="The setting's ETag. Returns 412 if it has changed since."
+)
 
 
 class LiveView(ActorView):
@@ -55,26 +60,40 @@ def make_proxy(path: str) -> type[LiveView]:
 
 def _make_handler(route: ViewRoute) -> Callable[..., Response]:
     @extend_schema(**_document(route))
-    @accepts(make_query(route))
+    @accepts(make_query(route), *([_IF_MATCH] if route.if_match_since else []))
     def handle(self: LiveView, request: Request, cluster_id: UUID, **part: str) -> Response:
         cluster, name = selectors.cluster(self.actor, cluster_id), "".join(part.values())
         if route.method == "GET":
             for permission in list_permissions(route):
                 self.actor.require(permission)
-            return Response(workflows.query(self.actor, cluster, route.fill(quote(name, safe="")), self.query))
-        result = workflows.change(self.actor, cluster, route.id, name, read_content(route, request) | self.query)
+            result = workflows.query(self.actor, cluster, route.fill(quote(name, safe="")), self.query)
+            return Response(result, headers=_pass_etag(result))
+        content = read_content(route, request) | self.query
+        result = workflows.change(
+            self.actor, cluster, route.id, name, content, if_match=request.headers.get("If-Match")
+        )
         if self.query.get("dry_run"):
             return Response(result)
-        location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else None
-        return Response(result if route.response else None, route.status, headers=location)
+        location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}
+        return Response(result if route.response else None, route.status, headers=location | _pass_etag(result))
 
     return handle
+
+
+def _pass_etag(result: Json) -> dict[str, str]:
+    return {"ETag": result["etag"]} if "etag" in result else {}
 
 
 def _document(route: ViewRoute) -> dict[str, Any]:
     responses: dict[int, Any] = {route.status: make_response(route, route.response) if route.response else None}
     if route.dry_run_response:
         responses[200] = OpenApiResponse(make_response(route, route.dry_run_response), "The result of a dry run.")
+    if route.if_match_since:
+        responses[412] = OpenApiResponse(OpenApiTypes.OBJECT, "The setting has changed since it was read.")
+    has_etag = route.response and "etag" in RESPONSES[route.response]["properties"]
+    etag = OpenApiParameter(
+        "ETag", str, OpenApiParameter.HEADER, description="For `If-Match`.", response=[route.status]
+    )
     body: Any = make_body(route.body) if route.body else None
     if route.kinds:
         name = "New" + route.response.removeprefix("Created")
@@ -85,6 +104,7 @@ def _document(route: ViewRoute) -> dict[str, Any]:
         "operation_id": route.id,
         "summary": route.summary,
         "description": " ".join(filter(None, sentences)),
+        "parameters": [etag] if has_etag else [],
         "request": body,
         "responses": responses,
         "tags": ["view"],

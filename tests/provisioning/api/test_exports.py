@@ -56,6 +56,24 @@ def test_a_program_manages_an_export(exports, view_engine, bearer, alice):
     assert_audited_by_id(export["id"])
 
 
+def test_a_program_changes_an_export_unless_another_was_first(exports, view_engine, bearer, alice, cluster):
+    client, export_id = bearer(alice, *SCOPES), view_engine.add_export()["export_id"]
+    path, body = f"/api/v1{exports}/{export_id}", {"destination": {"api_key": "hidden-too"}, "is_paused": True}
+    guard = {"If-Match": f"W/{client.get(path)['ETag']}"}
+    changed, stale = (client.patch(path, body, format="json", headers=guard) for _ in range(2))
+    assert (changed.json()["state"], changed["ETag"]) == ("paused", client.get(path)["ETag"])
+    assert (stale.status_code, stale.json()["code"]) == (412, "stale_generation")
+    assert client.patch(path, {"includes_variables": True}, format="json").status_code == 403
+    assert [client.delete(path, headers={"If-Match": it}).status_code for it in ('"a"', "", "é")] == [412, 400, 400]
+    set_role("flowplane_system")
+    assert AuditEvent.objects.get(action="cluster.export_changed").changes == {"export": [None, export_id]}
+
+    Cluster.objects.filter(pk=cluster.pk).update(release_id="1.6.0")
+    for refused in (client.get(path), client.patch(path, body, format="json"), client.delete(path, headers=guard)):
+        assert "Upgrade the cluster to 1.7.0" in refused.json()["detail"]
+    assert client.delete(path, headers={"If-Match": "*"}).status_code == 204
+
+
 def test_a_member_sets_an_export_up_reads_its_error_and_removes_it(exports, view_engine, browser, bob):
     client, viewer = browser(bob), browser(make_person(bob.organization, role=Role.VIEWER))
     assert ["Set up export" in text_of(it, exports) for it in (client, viewer)] == [True, False]
