@@ -17,6 +17,7 @@ from flowplane_engine.backup.routes import BackupRoutes
 from flowplane_engine.backup.writer import BackupWriter
 from flowplane_engine.gateway import methods, node_handlers
 from flowplane_engine.node.capacity import Capacity
+from flowplane_engine.node.documents import DocumentStore
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.single import SingleNode
 from flowplane_engine.rest import RestService
@@ -24,6 +25,7 @@ from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
     from flowplane_engine.gateway.access import TokenVerifier
@@ -47,13 +49,14 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     """
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server)
-    writer = BackupWriter(node, versions, settings.store, writes_points=bool(settings.archive_interval_seconds))
-    backups = BackupRoutes(node, writer, versions, settings)
-    archiver = Archiver(node, writer, settings.archive_interval_seconds)
+    documents, interval = DocumentStore(node, Sealer(settings.sealing_keys)), settings.archive_interval_seconds
+    writer = BackupWriter(node, versions, settings.store, documents, writes_points=bool(interval))
+    archiver = Archiver(node, writer, interval)
     verifier, handlers = _make_verifier(settings), node_handlers(node)
     authorize = verifier.authorize if verifier else None
     resources = ResourceMeter(node, folder.path)
-    view = ViewHost(node, resources, settings, versions.current, RestService(handlers, node).route)
+    view = ViewHost(node, resources, settings, versions.current, RestService(handlers, node).route, documents)
+    backups = BackupRoutes(node, writer, versions, settings, view.wait_for_documents)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})

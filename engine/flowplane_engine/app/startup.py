@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
+from flowplane_engine.contract.documents import Mark
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.versions import DataVersions, Origin
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -88,4 +89,7 @@ def _change_release(folder: DataFolder, versions: DataVersions, settings: Settin
         versions.keep_copy(settings.disk_reserve_bytes)
         folder.mark_unproven()
         logger.info("copy_kept release=%s", current.release)
+    if current.is_before("1.7.0") and Mark.read(folder.path) is not None:
+        # Such a release changes settings only in this folder, so the log servers' may be outdated.
+        Mark().write(folder.path)
     replace(current, release=__version__).write(folder.path)

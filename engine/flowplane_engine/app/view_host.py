@@ -22,15 +22,18 @@ from flowplane_engine.app.event_admission import EventAdmission
 from flowplane_engine.app.worker_presence import WorkerPresence
 from flowplane_engine.contract import protocol
 from flowplane_engine.contract.protocol import ClientRequest, LogRange, Presence, Progress, Response, Stored
+from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.rpc.http import HttpError, HttpHead
 from flowplane_engine.storage.layout import VIEW_NODE
+from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.app.resource_use import ResourceMeter
+    from flowplane_engine.node.documents import DocumentStore
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.rpc.http import HttpService
@@ -44,10 +47,12 @@ _IDLE_REPORT_SECONDS: Final = 5.0
 _RESPONSE_SECONDS: Final = 10.0
 _SILENCE_SECONDS: Final = 120.0
 _MAX_RESTART_SECONDS: Final = 60.0
+# A view that does not start must not prevent backups.
+_REPLICATION_SECONDS: Final = 60.0
 _MAX_REQUESTS: Final = 32
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
-# With one of these the view may have work, even if nothing is deployed.
-_FILES_WITH_WORK: Final = (*(f"{it}*.json" for it in protocol.Section), protocol.EVENTS_FILE, protocol.DAMAGED_FILES)
+# With settings or one of these, the view may have work, even if nothing is deployed.
+_FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES)
 # A timeout is an OSError.
 _NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 
@@ -56,7 +61,13 @@ class ViewHost:
     """The view as this node sees it: its own child, or that of another node."""
 
     def __init__(
-        self, node: Node, resources: ResourceMeter, settings: Settings, origin: Origin, commands: HttpService
+        self,
+        node: Node,
+        resources: ResourceMeter,
+        settings: Settings,
+        origin: Origin,
+        commands: HttpService,
+        documents: DocumentStore,
     ) -> None:
         """`commands` runs the repairs that the view asks for."""
         self.presence = WorkerPresence()
@@ -65,10 +76,12 @@ class ViewHost:
         self._settings = settings
         self._origin = origin
         self._commands = commands
+        self._documents = documents
         self._is_here = settings.has_view and node.layout.node_id == VIEW_NODE
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
-        self._is_needed = any(any(settings.data.glob(it)) for it in _FILES_WITH_WORK)
+        self._had_settings = protocol.has_settings(settings.data) or (settings.data / RESTORED_SETTINGS).exists()
+        self._is_needed = self._had_settings or any(any(settings.data.glob(it)) for it in _FILES_WITH_WORK)
         self._has_news = asyncio.Event()
         self._stored = Stored()
         self._heard_at = 0.0
@@ -105,6 +118,16 @@ class ViewHost:
                 advice = "Send the events again. Those that it has already stored count once."
             detail = f"The view{where} does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
+
+    async def wait_for_documents(self) -> None:
+        """Return when the log servers have this node's settings. They lack them right after an upgrade or a restore."""
+        try:
+            async with asyncio.timeout(_REPLICATION_SECONDS):
+                while self._is_here and self._had_settings and not self._stored.is_replicated:
+                    self._has_news.set()
+                    await asyncio.sleep(_REPORT_SECONDS)
+        except TimeoutError:
+            logger.error("backup_may_lack_settings reason=view_not_started")
 
     async def run(self) -> None:
         """Keep the view running and informed, until this is cancelled."""
@@ -160,8 +183,9 @@ class ViewHost:
             return protocol.encode(await self._send(request))
         return b""
 
-    async def _run_command(self, content: bytes) -> bytes:
-        command = protocol.read_command(content)
+    async def _serve_child(self, content: bytes) -> bytes:
+        if not isinstance(command := protocol.read_view_request(content), protocol.Command):
+            return await self._documents.serve(command)
         response = await self._commands(HttpHead(command.method, command.path))(command.body)
         return protocol.encode(Response(response.status, response.body))
 
@@ -188,12 +212,24 @@ class ViewHost:
 
     # The process ------------------------------------------------------------------------------------------------------
 
-    async def _keep_running(self) -> None:
-        # A cluster that nobody has deployed to has nothing to show, and saves the memory.
+    async def _wait_until_needed(self) -> None:
+        """A cluster that nobody has deployed to or set up has nothing to show, and saves the memory."""
+        while not self._is_needed:
+            try:
+                # This node may have lost its folder.
+                has_documents = bool((await self._documents.read_head()).id)
+            except RequestFailed:
+                await asyncio.sleep(_REPORT_SECONDS)
+            else:
+                self._is_needed |= has_documents
+                break
         while not self._is_needed:
             await self._has_news.wait()
             self._has_news.clear()
             self._is_needed |= any(state.processes or state.messages for state in self._node.list_states())
+
+    async def _keep_running(self) -> None:
+        await self._wait_until_needed()
         loop, pause = asyncio.get_running_loop(), 0.5
         while True:
             started_at = loop.time()
@@ -210,7 +246,7 @@ class ViewHost:
             process = self._launch(theirs)
             theirs.close()
             try:
-                async with await Channel.open(ours, self._run_command) as channel:
+                async with await Channel.open(ours, self._serve_child) as channel:
                     await self._report_progress(channel)
             finally:
                 self._channel = None

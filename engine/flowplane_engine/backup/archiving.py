@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import math
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.backup.outcome import run_transfer
+from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.support.clock import read_wall_ms
 
@@ -59,7 +61,11 @@ class Archiver:
             return None
         try:
             ends = await self._node.find_each_end()
-        except LogUnavailable:
+            changed_at = await self._writer.find_unwritten_change()
+        except (LogUnavailable, RequestFailed):
+            return None
+        # An older change of the settings is in another node's restore point.
+        if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):
             return None
         archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
         return [ends[partition] for partition in sorted(ends)] if ends == archived else None
@@ -112,6 +118,8 @@ class Archiver:
             self._writer.count(time)
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
+        with suppress(RequestFailed):
+            is_due = is_due or await self._writer.find_unwritten_change() is not None
         # Counting goes on while a slow store takes several intervals.
         if is_due and (self._writing is None or self._writing.done()):
             await asyncio.sleep(_SETTLE_SECONDS)

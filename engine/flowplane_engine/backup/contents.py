@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
 # docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
-BACKUP_FORMAT: Final = 3
+BACKUP_FORMAT: Final = 4
+# Earlier releases can restore a chain without documents.
+_WITHOUT_DOCUMENTS: Final = 3
+DOCUMENTS_FILE: Final = "documents"
 # What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64
 
@@ -48,6 +51,7 @@ class Chain(msgspec.Struct):
         first_ends: each log's position in the first segment.
         checksums: of each log's last record, by which a node knows that its log continues the chain.
         size, snapshot_size: the bytes of all files and of the snapshots among them, unpacked.
+        documents: the origin and revision of the view's documents that it has (`backup.documents`).
     """
 
     chain: str
@@ -58,6 +62,7 @@ class Chain(msgspec.Struct):
     segments: int = 0
     digest: str = NO_DIGEST
     size: int = 0
+    documents: tuple[str, int] | None = None
 
 
 class Counts(msgspec.Struct, frozen=True):
@@ -104,7 +109,8 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         """Return a manifest for these partitions, as of the chain's beginning."""
         first, *further = contents
         positions = first.snapshot_position, first.position
-        return cls(BACKUP_FORMAT, __version__, chain.since, *positions, further_partitions=further, archive=chain)
+        needed = BACKUP_FORMAT if chain.documents else _WITHOUT_DOCUMENTS
+        return cls(needed, __version__, chain.since, *positions, further_partitions=further, archive=chain)
 
     @classmethod
     def decode(cls, content: bytes) -> Manifest:
@@ -133,7 +139,8 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     @property
     def file_names(self) -> list[str]:
         """The files that belong to the backup, besides the manifest."""
-        return [name for partition in self.partitions for name in file_names(partition)]
+        names = [name for partition in self.partitions for name in file_names(partition)]
+        return [*names, DOCUMENTS_FILE] if self.archive and self.archive.documents else names
 
     @classmethod
     def read(cls, folder: Path) -> Manifest:

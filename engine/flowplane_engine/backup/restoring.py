@@ -7,22 +7,29 @@ import shutil
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
+from flowplane_engine.backup.documents import read_documents
 from flowplane_engine.backup.transfer import Download, Transfer
+from flowplane_engine.contract.documents import Document, Restored
+from flowplane_engine.contract.protocol import has_settings
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.layout import VIEW_NODE
 from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
-from flowplane_engine.storage.versions import Origin
+from flowplane_engine.storage.versions import RESTORED_SETTINGS, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
-from flowplane_engine.support.files import rename_durably
+from flowplane_engine.support.files import rename_durably, write_privately
+from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -99,11 +106,15 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
-    states, started = ({}, None) if is_copied else await _load(versions, settings, requested)
+    states, started, documents = ({}, None, []) if is_copied else await _load(versions, settings, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
     if started is not None:
         write_inherited(folder.path, requested.timeline, started)
+    # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
+    if documents and layout.node_id == VIEW_NODE and not has_settings(settings.data):
+        is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
+        write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(documents, is_copy)))
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.engine.list_tables)
@@ -123,11 +134,12 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
 
 async def _load(
     versions: DataVersions, settings: Settings, requested: Origin
-) -> tuple[dict[int, SavedState], HourlyCounts]:
-    """Return the backup's partitions and its started instances."""
+) -> tuple[dict[int, SavedState], HourlyCounts, list[Document]]:
+    """Return the backup's partitions, its started instances and the view's documents."""
     try:
         await fetch(versions, settings, requested)
-        replays = _read(versions.fetched)
+        replays, until = _read(versions.fetched), Manifest.read(versions.fetched).until
+        documents = read_documents(versions.fetched, until, Sealer(settings.sealing_keys))
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
@@ -139,7 +151,7 @@ async def _load(
     states = {
         partition: SavedState(max(replay.position, lowest), replay.engine) for partition, replay in replays.items()
     }
-    return states, count_started(replay.engine.state for replay in replays.values())
+    return states, count_started(replay.engine.state for replay in replays.values()), documents
 
 
 def _read(folder: Path) -> dict[int, Replay]:

@@ -18,7 +18,6 @@ from msgspec import structs
 
 from flowplane_engine import __version__
 from flowplane_engine.backup.contents import (
-    BACKUP_FORMAT,
     MANIFEST,
     Chain,
     Counts,
@@ -29,9 +28,12 @@ from flowplane_engine.backup.contents import (
     file_names,
 )
 from flowplane_engine.backup.counts import count_running
+from flowplane_engine.backup.documents import write_changes
 from flowplane_engine.backup.transfer import Append, FindNewest, Transfer
 from flowplane_engine.log import frames
+from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.node.documents import Changes, DocumentStore
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.snapshotting import SnapshotFailed
 from flowplane_engine.storage.backup_location import to_datetime
@@ -56,23 +58,33 @@ MAX_CHAIN_SEGMENTS: Final = 1440
 MAX_CHAIN_MS: Final = 7 * 24 * 3_600_000
 _MAX_COUNTS: Final = 1440
 
-_EXPORT_ERRORS: Final = (Unavailable, SnapshotFailed, LogDamaged, LogUnavailable)
+_EXPORT_ERRORS: Final = (Unavailable, SnapshotFailed, LogDamaged, LogUnavailable, RequestFailed)
 # Together these outlast an election of the log servers.
 _CLUSTER_RETRIES: Final = 8
 _RETRY_SECONDS: Final = 2.0
 
 
 class _Cut(NamedTuple):
-    """The positions of the logs that cover every command acknowledged before `time`."""
+    """The positions of the logs that cover every command acknowledged before `time`, and the view's documents."""
 
     time: int
     ends: dict[int, int]
+    changes: Changes
 
 
 class BackupWriter:
     """Writes one backup or restore point at a time."""
 
-    def __init__(self, node: Node, versions: DataVersions, store: StoreSettings | None, *, writes_points: bool) -> None:
+    def __init__(
+        self,
+        node: Node,
+        versions: DataVersions,
+        store: StoreSettings | None,
+        documents: DocumentStore,
+        *,
+        writes_points: bool,
+    ) -> None:
+        self._documents = documents
         self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
@@ -85,6 +97,12 @@ class BackupWriter:
         """Count what is running now, for the next manifest."""
         states = [replica.state for replica in self._node.replicas.values()]
         self._counts = [*self._counts[1 - _MAX_COUNTS :], count_running(states, time)]
+
+    async def find_unwritten_change(self) -> int | None:
+        """Return when the view's documents last changed, unless this node has written that. Raises `RequestFailed`."""
+        head, chain = await self._documents.read_head(), self._last_written and self._last_written.archive
+        origin, revision = chain.documents if chain and chain.documents else ("", 0)
+        return None if origin.startswith(head.id) and revision >= head.revision else head.time
 
     async def take_backup(self, number: int) -> None:
         """Back up everything that has been acknowledged so far.
@@ -145,17 +163,28 @@ class BackupWriter:
             logger.warning("archive_not_continued reason=the log was truncated or replaced since")
             previous = None
         if previous is not None and not _is_outgrown(previous, time or read_wall_ms()):
-            cut = await self._cut_now() if time is None else _Cut(time, await node.find_each_end())
+            changes = await self._read_changes(previous.archive, number)
+            cut = await self._cut_now(changes) if time is None else _Cut(time, await node.find_each_end(), changes)
             # Without a hold on the log, it may be truncated meanwhile.
             with suppress(LogDamaged):
                 return await self._continue_chain(previous, cut, number)
             previous = None
         return await self._begin_chain(previous, number)
 
-    async def _cut_now(self) -> _Cut:
+    async def _read_changes(self, chain: Chain | None, number: int | None) -> Changes:
+        """Call this before the logs are cut, so that no source's offsets are ahead of its messages."""
+        try:
+            return await self._documents.read_changes(*(chain.documents if chain and chain.documents else ("", 0)))
+        except RequestFailed:
+            # The log must not wait for them, and the next restore point has them.
+            if number is None:
+                return Changes("", 0, [])
+            raise
+
+    async def _cut_now(self, changes: Changes) -> _Cut:
         time = read_wall_ms()
         self.count(time)
-        return _Cut(time, await self._node.find_ends())
+        return _Cut(time, await self._node.find_ends(), changes)
 
     async def _can_continue(self, previous: Manifest) -> bool:
         """Return whether each log still has the chain's last record. Every record is unique to its history."""
@@ -177,7 +206,7 @@ class BackupWriter:
             if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
                 raise TransferFailed(Reason.DISK_FULL)
             # Only after all snapshots, so that none of them is later than this moment.
-            cut = await self._cut_now()
+            cut = await self._cut_now(await self._read_changes(None, number))
             name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
             chain = Chain(name, cut.time, snapshot_size, list(cut.ends.values()))
             contents = [PartitionContent(position, position) for position in starts.values()]
@@ -205,7 +234,9 @@ class BackupWriter:
                     file.write(frames.wrap(position, record))
             contents.append(PartitionContent(content.snapshot_position, position))
             checksums.append(await _read_checksum(log, position))
-        manifest = Manifest.begin(structs.replace(previous.archive, checksums=checksums), contents)
+        chain = structs.replace(previous.archive, checksums=checksums)
+        write_changes(cut.changes, chain, folder)
+        manifest = Manifest.begin(chain, contents)
         manifest.taken_at = cut.time
         since = max(previous.taken_at, previous.archive.since)
         manifest.counts = [*previous.counts[-1:], *(it for it in self._counts if since <= it.at <= cut.time)]
@@ -238,7 +269,7 @@ def _is_outgrown(manifest: Manifest, now: int) -> bool:
     assert chain is not None
     has_too_much_log = chain.size - chain.snapshot_size >= max(chain.snapshot_size, MIN_CHAIN_LOG_BYTES)
     # A manifest names one release, which must be able to read the whole chain.
-    is_of_other_release = (manifest.release, manifest.format) != (__version__, BACKUP_FORMAT)
+    is_of_other_release = manifest.release != __version__
     # A clock that has jumped back ends a chain too.
     is_too_old = not 0 <= now - chain.since < MAX_CHAIN_MS
     return has_too_much_log or is_of_other_release or is_too_old or chain.segments >= MAX_CHAIN_SEGMENTS

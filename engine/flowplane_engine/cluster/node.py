@@ -34,7 +34,7 @@ from flowplane_engine.support.tasks import cancel_all
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from flowplane_engine.log.client import LogAccess
+    from flowplane_engine.log.client import LogAccess, LogClient
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.settings import Settings
@@ -135,6 +135,10 @@ class ClusterNode(Node):
     def log_access(self) -> LogAccess | None:
         """See `Node`."""
         return self._connection.access
+
+    async def connect_to_log(self) -> LogClient:
+        """See `Node`."""
+        return await self._connection.connect()
 
     async def call_view_node(self, content: bytes, seconds: float) -> bytes:
         """See `Node`."""

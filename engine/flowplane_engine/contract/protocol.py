@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Final
+from pathlib import Path
+from typing import Final, TypeAlias
 
 import msgspec
 
+from flowplane_engine.contract.documents import Mark, ReadDocuments, Replica, WriteDocuments
 from flowplane_engine.log.client import LogAccess
 
 MODULE: Final = "flowplane_engine.view"
@@ -27,6 +29,11 @@ class Section(StrEnum):
     EXPORTS = "exports"
     SOURCES = "sources"
     MONITORS = "monitors"
+
+
+def has_settings(data: Path) -> bool:
+    """Return whether a data folder has settings, or knows that all were deleted."""
+    return Mark.read(data) is not None or any(any(data.glob(f"{it}*.json")) for it in Section)
 
 
 class ViewSettings(msgspec.Struct, frozen=True):
@@ -133,12 +140,14 @@ class Stored(msgspec.Struct):
     Attributes:
         attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
         tracing: None without an export of traces.
+        is_replicated: the log servers have the settings that the view began with.
     """
 
     state: str = "starting"
     positions: dict[int, int] = {}
     attention: int | None = None
     tracing: Tracing | None = None
+    is_replicated: bool = False
 
 
 class Presence(msgspec.Struct, tag="Sightings"):
@@ -182,7 +191,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
         return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
 
 
-class Command(msgspec.Struct):
+class Command(msgspec.Struct, tag=True):
     """A request to the engine's REST interface, which the view makes for a repair."""
 
     method: str
@@ -206,5 +215,8 @@ _requests: msgspec.msgpack.Decoder[Progress | Presence | ClientRequest] = msgspe
 )
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-read_command = msgspec.msgpack.Decoder(Command).decode
+ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments
+_view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
+read_view_request = _view_requests.decode
+read_replica = msgspec.msgpack.Decoder(Replica).decode
 read_response = msgspec.msgpack.Decoder(Response).decode

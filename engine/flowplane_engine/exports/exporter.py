@@ -10,6 +10,8 @@ import time
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from flowplane_engine.exports import schemas
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.rules import EXPORT_BACKOFF
@@ -33,6 +35,7 @@ _CLEAN_UP_SECONDS: Final = 900.0
 _UNWATCHED_SECONDS: Final = 10.0
 _CURRENT_MS: Final = 10 * SECOND
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
+_REBUILT: Final = "The view was rebuilt before all records were sent. Those that the log no longer had are lost."
 _HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
 
 
@@ -92,6 +95,22 @@ class Exporter:
             advice = f"Wait for the load to fall, or give the destination or the cluster more CPU. {_HISTORY}"
         summary, since = f"The export is {describe_duration(lag_ms)} behind", self._follower.progress.now - lag_ms
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
+
+    def dump_position(self) -> bytes:
+        """Return what holds of the position for another file too, or nothing before the export has begun."""
+        position = self._position
+        if not (position.sent_count or position.rejected_count or position.error):
+            return b""
+        is_behind = position.is_copying or self._journal.find_oldest(position) is not None
+        return msgspec.msgpack.encode((position.sent_count, position.rejected_count, is_behind))
+
+    def load_position(self, content: bytes) -> None:
+        """Continue the counts in a new file. The export sends all that this has, with the same ids."""
+        position = self._position
+        position.sent_count, position.rejected_count, was_behind = msgspec.msgpack.decode(content)
+        self._journal.store_position(self.export.id, position)
+        if was_behind:
+            self._note_error(_REBUILT)
 
     def copy_again(self) -> None:
         """Send all that the view has once more."""

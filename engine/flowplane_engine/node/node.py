@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from flowplane_engine.core.state import State
-    from flowplane_engine.log.client import LogAccess
+    from flowplane_engine.log.client import LogAccess, LogClient
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.node.management import Routes
     from flowplane_engine.node.replica import Replica
@@ -129,6 +129,10 @@ class Node(ABC):
     @abstractmethod
     def log_access(self) -> LogAccess | None:
         """How this node last reached the logs."""
+
+    @abstractmethod
+    async def connect_to_log(self) -> LogClient:
+        """Return this node's connection to a log server. Raises `RequestFailed`."""
 
     async def call_view_node(self, content: bytes, seconds: float) -> bytes:
         """Have `serve_view` of the node with the view answer. Raises as `forward`."""

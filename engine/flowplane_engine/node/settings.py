@@ -80,6 +80,7 @@ class Settings:
     origin: Origin | None
     requires_data: bool
     salvage: bool
+    sealing_keys: tuple[str, ...] = field(repr=False)
 
 
 class _Parser(argparse.ArgumentParser):
@@ -142,7 +143,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     )
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
-    add("backup-bucket", "NAME", "the bucket in that store")
+    add("backup-bucket", "NAME", f"the bucket in that store; {PREFIX}SEALING_KEYS seals the settings there")
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
@@ -169,7 +170,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--token-keys and --audience must be used together")
     if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
         parser.error("--memory-size needs a --memory-limit that is not larger")
-    cluster = _read_cluster(parser, args, environment)
+    cluster, store = _read_cluster(parser, args, environment), _read_store(parser, args, environment)
     return Settings(
         data=args.data,
         layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id),
@@ -190,11 +191,12 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         view_disk_bytes=args.view_disk,
         alert_delay_seconds=args.alert_delay,
         webhook_networks=args.webhook_networks or (),
-        store=_read_store(parser, args, environment),
+        store=store,
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
         requires_data=args.require_data,
         salvage=args.salvage,
+        sealing_keys=_read_sealing_keys(environment, store, cluster),
     )
 
 
@@ -241,6 +243,14 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
         access_key=access_key,
         secret_key=secret_key,
     )
+
+
+def _read_sealing_keys(
+    environment: Mapping[str, str], store: StoreSettings | None, cluster: ClusterSettings | None
+) -> tuple[str, ...]:
+    """Fall back on the node's other secrets. It has none only if its settings never leave its folder."""
+    given = environment.get(f"{PREFIX}SEALING_KEYS", "").replace(",", " ").split()
+    return (*given, *([store.secret_key] if store else []), *([cluster.secret] if cluster else []), "")
 
 
 def _read_origin(parser: _Parser, args: argparse.Namespace) -> Origin | None:

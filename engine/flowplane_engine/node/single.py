@@ -7,7 +7,8 @@ import errno
 import logging
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.log.errors import AnotherWriter, LogUnavailable
+from flowplane_engine.log.client import RequestFailed
+from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.partition import MemoryInvalid
@@ -16,7 +17,7 @@ from flowplane_engine.support.clock import EngineClock
 from flowplane_engine.support.exit_codes import Problem
 
 if TYPE_CHECKING:
-    from flowplane_engine.log.client import LogAccess
+    from flowplane_engine.log.client import LogAccess, LogClient
     from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.capacity import Capacity
     from flowplane_engine.storage.folder import DataFolder
@@ -51,6 +52,13 @@ class SingleNode(Node):
     def log_access(self) -> LogAccess | None:
         """See `Node`."""
         return self._logs.access
+
+    async def connect_to_log(self) -> LogClient:
+        """See `Node`. The partitions deal with a server that is damaged or does not start, at their next append."""
+        try:
+            return await self._logs.connect()
+        except (LogDamaged, LogUnavailable, OSError) as error:
+            raise RequestFailed(type(error).__name__) from error
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""

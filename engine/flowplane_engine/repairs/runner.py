@@ -34,9 +34,8 @@ WHERE state = ? ORDER BY repair DESC, rowid DESC LIMIT ?"""
 _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
-_OUTDATED: Final = """
-SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1)
-    AND EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"""
+_IS_RUNNING: Final = "EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"
+_OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
@@ -95,6 +94,12 @@ class RepairRunner:
             old, values = "FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,)
             self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
             self._database.execute(f"DELETE {old}", values)
+            # An action may hold megabytes of variables, which every backup would keep.
+            self._database.execute(f"UPDATE repairs SET action = NULL WHERE action NOT NULL AND NOT {_IS_RUNNING}")
+
+    def delete_unconfirmed(self) -> None:
+        """Delete the instances of a repair that was replicated only in part, and so never acknowledged."""
+        self._database.execute("DELETE FROM repair_items WHERE repair NOT IN (SELECT id FROM repairs)")
 
     async def run(self) -> None:
         """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
@@ -147,7 +152,7 @@ class RepairRunner:
         for repair in repairs:
             (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
             try:
-                actions[repair] = msgspec.json.decode(content, type=AnyAction)
+                actions[repair] = msgspec.json.decode(content or b"", type=AnyAction)
             except (msgspec.MsgspecError, UnicodeError):
                 self._database.execute(
                     "UPDATE repair_items SET state = 'failed', message = ? "

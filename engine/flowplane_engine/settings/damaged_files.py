@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.protocol import FOLDER, MODELS_FOLDER
 from flowplane_engine.stalls.stall import Reason, Stall
+from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import rename_durably
 from flowplane_engine.support.times import DAY
 
@@ -22,13 +23,18 @@ _SETTINGS_LOST: Final = (
     "The settings in it are not in use.",
     "Create them again, or ask an operator to repair the file and put it back.",
 )
+_NOT_OPENED: Final = (
+    "The backup's settings cannot be opened",
+    "Another key has sealed its monitors, webhooks, exports or sources. The instances were restored.",
+    "Create them again, or ask an operator to add the earlier sealing key, and restore into a new cluster.",
+)
 _EFFECTS: Final = {
     FOLDER: (
-        "The view has read the log again, so it lacks older history, and earlier alerts and repairs.",
-        "Start unfinished repairs again, and ask an operator to check the disk. Running instances are not affected.",
+        "The view has read the log again, so it lacks older history.",
+        "Ask an operator to check the disk. Running instances are not affected.",
     ),
     "events": (
-        "Earlier outside events and the monitors' cases are missing, and each Kafka source has begun at its start.",
+        "Earlier outside events and the monitors' cases are missing, unless a Kafka source reads them again.",
         "Send the events again if you need them, and ask an operator to check the disk.",
     ),
 }
@@ -73,6 +79,8 @@ def find_damaged_files(data: Path) -> list[Stall]:
             name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
             summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"
             explanation = f"It was set aside as {folder}{found[0]} in node 0's data folder. {effect}"
+            if name == RESTORED_SETTINGS:
+                summary, explanation, advice = _NOT_OPENED
             stalls[name] = Stall(
                 Reason.UNREADABLE_DATA, summary, explanation, advice, 0, int(found[2]), name, variant=found[2]
             )

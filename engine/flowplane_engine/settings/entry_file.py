@@ -1,9 +1,8 @@
-"""Lists of settings with secrets. Nothing could rebuild them, so each has a file outside the view's folder."""
+"""Lists of settings with secrets. The log cannot rebuild them, so each has a file outside the view's folder."""
 
 from __future__ import annotations
 
 import logging
-import os
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 import msgspec
@@ -11,10 +10,10 @@ import msgspec
 from flowplane_engine.settings.damaged_files import set_aside, was_set_aside
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.clock import read_wall_ms
-from flowplane_engine.support.files import rename_durably, sync
+from flowplane_engine.support.files import sync, write_privately
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from pathlib import Path
 
 logger = logging.getLogger(__name__)
@@ -30,10 +29,13 @@ class EntryFile(Generic[_Entry]):
         entries: those that could be read at the start.
     """
 
-    def __init__(self, file: Path, kind: type[_Entry], *, logged_as: str = "") -> None:
+    def __init__(
+        self, file: Path, kind: type[_Entry], on_change: Callable[[Path], None], *, logged_as: str = ""
+    ) -> None:
         """The log names the file, unless `logged_as` is given."""
         self.entries: list[_Entry] = []
         self._file = file
+        self._on_change = on_change
         self._logged_as = logged_as or file.stem
         self._read_at = read_wall_ms()
         self._failure: OSError | None = None
@@ -66,6 +68,7 @@ class EntryFile(Generic[_Entry]):
             self._unread = []
         contents = [self._originals[self.entries.index(it)] if it in self.entries else it for it in entries]
         _replace(self._file, [*contents, *self._unread])
+        self._on_change(self._file)
 
     def find_stalls(self) -> list[Stall]:
         """Return a stall if the file has something that is not in use."""
@@ -114,8 +117,4 @@ def _replace(file: Path, entries: Sequence[object]) -> None:
         file.unlink(missing_ok=True)
         sync(file.parent)
         return
-    unfinished = file.with_suffix(".new")
-    with open(unfinished, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as output:
-        output.write(msgspec.json.encode(entries))
-    sync(unfinished)
-    rename_durably(unfinished, file)
+    write_privately(file, msgspec.json.encode(entries))

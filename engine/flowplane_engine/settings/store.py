@@ -1,8 +1,8 @@
-"""Reads and writes all settings. No other package knows that they are in files."""
+"""Reads and writes all settings. No feature knows that they are in files."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -88,6 +88,7 @@ class SettingsStore:
     """A section is read once, as a whole. Models are large, so each is read when it is needed."""
 
     def __init__(self, data: Path) -> None:
+        self.on_change: Callable[[Path], None] | None = None
         self._data = data
         self._files: dict[Section, list[EntryFile[Any]]] = {}
         self._model_stalls: dict[str, list[Stall]] = {}
@@ -98,10 +99,10 @@ class SettingsStore:
         files = {}
         for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items():
             stem = section if name == first else f"{section}-{name}"
-            files[kind, False] = EntryFile(self._data / f"{stem}.json", kind)
+            files[kind, False] = EntryFile(self._data / f"{stem}.json", kind, self._note_change)
             # Releases before 1.7.0 would run a paused entry, but do not read this file.
             if "is_paused" in kind.__struct_fields__:
-                files[kind, True] = EntryFile(self._data / f"{stem}-paused.json", kind)
+                files[kind, True] = EntryFile(self._data / f"{stem}-paused.json", kind, self._note_change)
         self._files[section] = list(files.values())
         return Entries(files)
 
@@ -127,6 +128,10 @@ class SettingsStore:
             *(stall for stalls in self._model_stalls.values() for stall in stalls),
         ]
 
+    def _note_change(self, file: Path) -> None:
+        if self.on_change is not None:
+            self.on_change(file)
+
     def _open_model(self, monitor_id: str, kind: type[_Entry]) -> EntryFile[_Entry]:
         # The file's name is the monitor's id, which no log may have.
-        return EntryFile(self._data / MODELS_FOLDER / f"{monitor_id}.json", kind, logged_as="model")
+        return EntryFile(self._data / MODELS_FOLDER / f"{monitor_id}.json", kind, self._note_change, logged_as="model")

@@ -95,6 +95,16 @@ class Position:
             self._database.execute("DELETE FROM source_offsets WHERE source = ? AND topic = ?", (self._id, topic))
         self.offsets = {partition: offset for partition, offset in self.offsets.items() if partition.topic != topic}
 
+    def dump(self) -> bytes:
+        """Return the offsets and the tally, or nothing before the source has begun."""
+        return msgspec.msgpack.encode((sorted(self.offsets.items()), self.tally)) if self.tally.has_begun else b""
+
+    def load(self, content: bytes) -> None:
+        """Store what `dump` has returned."""
+        offsets, self.tally = msgspec.msgpack.decode(content, type=tuple[list[tuple[Partition, int]], Tally])
+        with self.advancing(dict(offsets)):
+            pass
+
     def save(self) -> None:
         """Store the tally."""
         content = msgspec.json.encode(self.tally)

@@ -89,6 +89,14 @@ class Reader(ABC):
             "error_at": to_datetime(tally.error_at) if tally.error_at else None,
         }
 
+    def dump_position(self) -> bytes:
+        """Return the position to replicate. Events that are lost with a node are better read again, if it wants all."""
+        return self.position.dump() if self.source.message or self.source.start == "latest" else b""
+
+    def load_position(self, content: bytes) -> None:
+        """Continue at a replicated position."""
+        self.position.load(content)
+
     def find_stalls(self) -> list[Stall]:
         """Return the source's stalls."""
         return [] if self.source.is_paused else [*filter(None, [self._find_lag()]), *self._find_losses()]

@@ -22,8 +22,20 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, sync, sync_tree, write_durably
 
 _ORIGIN: Final = "origin.json"
+# A backup's documents, until the view has taken them.
+RESTORED_SETTINGS: Final = "restored-settings.json"
 # What one version consists of.
-_ENTRIES: Final = (_ORIGIN, LAYOUT_FILE, "format", "position", "log", "snapshots", UNPROVEN, INHERITED_FILE)
+_ENTRIES: Final = (
+    _ORIGIN,
+    LAYOUT_FILE,
+    "format",
+    "position",
+    "log",
+    "snapshots",
+    UNPROVEN,
+    INHERITED_FILE,
+    RESTORED_SETTINGS,
+)
 # Data of this release needs no `origin.json` until it is restored or upgraded.
 _FIRST_RELEASE: Final = "1.0.0"
 
@@ -77,6 +89,10 @@ class Origin:
     def is_of_later_release(self) -> bool:
         """Return whether a release after this one opened it last."""
         return _rank(self.release) > _rank(__version__)
+
+    def is_before(self, release: str) -> bool:
+        """Return whether an earlier release than that opened it last."""
+        return _rank(self.release) < _rank(release)
 
 
 def _rank(release: str) -> list[int]:

@@ -36,3 +36,9 @@ def write_durably(path: Path, content: bytes) -> None:
     unfinished.write_bytes(content)
     sync(unfinished)
     rename_durably(unfinished, path)
+
+
+def write_privately(path: Path, content: bytes) -> None:
+    """Write a file atomically that only this user may read."""
+    path.with_suffix(".new").touch(0o600)
+    write_durably(path, content)

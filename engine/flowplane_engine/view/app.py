@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
+    from flowplane_engine.replication.replicator import Replicator
     from flowplane_engine.stalls.stall import Stall
 
 
@@ -39,8 +40,11 @@ class View:
         progress: Progress,
         settings: ViewSettings,
         send_command: Callable[[Command], Awaitable[Response]],
+        replicator: Replicator | None = None,
     ) -> None:
         """`send_command` runs the commands of repairs and sources."""
+        self._send_command = send_command
+        self._replicator = replicator
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
@@ -50,7 +54,7 @@ class View:
         holds, self._shortages = Holds(database), Shortages()
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.previews = Previews()
-        self.repairs = RepairRunner(database, self.follower, send_command)
+        self.repairs = RepairRunner(database, self.follower, self._send_for_repair)
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(Dependencies(self.events, self.follower, settings, send_command), store)
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store)
@@ -62,4 +66,11 @@ class View:
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         of_nodes = [*self._shortages.find(self.follower.progress), *find_own_lag(self.follower)]
-        return [*of_nodes, *in_workflows, *lags, *self.store.find_stalls(), *self.events.find_stalls()]
+        unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
+        return [*of_nodes, *in_workflows, *lags, *unreadable]
+
+    async def _send_for_repair(self, command: Command) -> Response:
+        # A view that continues from the replica must know that this may have been sent.
+        if self._replicator is not None:
+            await self._replicator.confirm()
+        return await self._send_command(command)

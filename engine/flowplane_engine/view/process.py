@@ -7,6 +7,7 @@ import sqlite3
 import time
 from contextlib import suppress
 from http import HTTPStatus
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.traces.export import find_tracing
@@ -20,10 +21,14 @@ from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import keep_within_disk
 from flowplane_engine.view.dispatch import respond, respond_to_events
+from flowplane_engine.view.startup import start_view
 
 if TYPE_CHECKING:
     import socket
     from collections.abc import Iterator
+
+    from flowplane_engine.contract.documents import ReadDocuments, Replica, WriteDocuments
+    from flowplane_engine.replication.replicator import Replicator
 
 # A request waits this long for the view to read what was acknowledged before it.
 _CATCH_UP_SECONDS: Final = 2.0
@@ -41,6 +46,7 @@ class ViewProcess:
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
         self._started: asyncio.Future[View] = asyncio.get_running_loop().create_future()
+        self._has_progress = asyncio.Event()
         async with await Channel.open(connection, self._reply) as channel:
             self._channel = channel
             tasks = channel.receiving, asyncio.create_task(self._work())
@@ -50,14 +56,20 @@ class ViewProcess:
             done.pop().result()
 
     async def _work(self) -> None:
-        view = await self._started
-        parts = view.follower, view.repairs, view.alerts, view.exports, view.monitors, view.sources
+        await self._has_progress.wait()
+        data = Path(self._settings.data)
+        view, self._replicator = await start_view(data, self._database, self._ask_for_documents, self._make_view)
+        self._started.set_result(view)
+        parts = view.follower, view.repairs, view.alerts, view.exports, view.monitors, view.sources, self._replicator
         await asyncio.gather(*(part.run() for part in parts), self._keep_up(view))
 
-    def _follow(self, progress: Progress) -> View:
-        if not self._started.done():
-            self._started.set_result(View(self._database, progress, self._settings, self._send_command))
-        view = self._started.result()
+    def _make_view(self, replicator: Replicator) -> View:
+        return View(self._database, self._progress, self._settings, self._send_command, replicator)
+
+    async def _follow(self, progress: Progress) -> View:
+        self._progress = progress
+        self._has_progress.set()
+        view = await self._started
         view.follower.follow(progress)
         return view
 
@@ -65,13 +77,14 @@ class ViewProcess:
         request = protocol.read_request(content)
         progress = request if isinstance(request, Progress) else request.progress
         assert progress is not None
-        view = self._follow(progress)
+        view = await self._follow(progress)
         follower = view.follower
         match request:
             case Progress():
                 positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
                 tracing = find_tracing(view.exports.list_all(), self._settings.cluster)
-                return protocol.encode(Stored(follower.state, positions, view.alerts.evaluator.attention, tracing))
+                attention, is_replicated = view.alerts.evaluator.attention, self._replicator.is_replicated
+                return protocol.encode(Stored(follower.state, positions, attention, tracing, is_replicated))
             case Presence():
                 self._store_presence(request, progress)
                 return protocol.encode(Response(HTTPStatus.OK))
@@ -83,7 +96,29 @@ class ViewProcess:
                         await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
                 if time.monotonic() > request.deadline:
                     return protocol.encode(Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
-                return protocol.encode(respond(view, request))
+                return protocol.encode(await self._respond(view, request))
+
+    async def _respond(self, view: View, request: ClientRequest) -> Response:
+        """Acknowledge a change only when a majority of the log servers has it."""
+        if request.method == "GET":
+            return respond(view, request)
+        outcome = "Nothing was changed. Try again soon."
+        with suppress(TimeoutError):
+            async with asyncio.timeout(request.deadline - time.monotonic()):
+                # The log servers may have newer settings than those that the change would build on.
+                if not self._replicator.is_replicated:
+                    await self._replicator.confirm()
+                response = respond(view, request)
+                if response.status < HTTPStatus.BAD_REQUEST:
+                    outcome = "It is in effect, but a restart may undo it. Check it later."
+                    await self._replicator.confirm()
+                return response
+        detail = f"The log servers cannot store the change now. {outcome}"
+        return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE")
+
+    async def _ask_for_documents(self, request: ReadDocuments | WriteDocuments) -> Replica | None:
+        reply = await self._channel.request(protocol.encode(request))
+        return protocol.read_replica(reply) if reply else None
 
     async def _send_command(self, command: Command) -> Response:
         return protocol.read_response(await self._channel.request(protocol.encode(command)))

@@ -9,6 +9,8 @@ from tests.cluster.client import Client
 from tests.formats.recorded import assert_orders_finish
 from tests.formats.recorded_backups import FIRST_COMMITS, archive_of, layout_of
 from tests.node.process import ROOT, NodeProcess
+from tests.view.client import ViewClient
+from tests.view.settings import read_files, read_settings
 
 
 @pytest.mark.parametrize("version", range(1, BACKUP_FORMAT + 1))
@@ -18,8 +20,12 @@ def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version,
         for member in archive:
             prefix.write(member.name, archive.extractfile(member).read())
     assert prefix.manifest(2)["format"] == version
+    view = "yes" if version >= 4 else "no"
 
-    with NodeProcess(tmp_path / "data", *prefix.restoring(2), *layout_of(version)) as node:
+    with NodeProcess(tmp_path / "data", *prefix.restoring(2), *layout_of(version), "--view", view) as node:
+        if view == "yes":
+            with ViewClient(node.port) as client:
+                assert (len(read_settings(client)), len(read_files(node))) == (4, 5)
         assert_orders_finish(Client({0: node}))
 
         assert back_up(node, 3) == "done"

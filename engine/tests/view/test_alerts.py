@@ -89,8 +89,9 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         node.start()
         assert client.ask("webhooks")["total"] == 4
         wait_for_state(client, result_of(client.request("POST", f"webhooks/{hook['id']}/test")), "succeeded")
-        assert received(4)[3]["type"] == "webhook.test"
-        receiver.statuses["/hidden"] = [500]
+        # The replayed message may come again, if its success was not replicated yet.
+        assert "webhook.test" in [message["type"] for message in received(4)[3:]]
+        receiver.statuses["/hidden"] = [500] * 100
         wait_for_state(client, result_of(client.request("POST", f"webhooks/{hook['id']}/test")), "failed")
 
         assert "/filtered" not in {request.path for request in receiver.requests}

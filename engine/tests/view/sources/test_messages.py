@@ -2,6 +2,7 @@
 
 import base64
 import json
+import shutil
 
 import pytest
 from flowplane_engine.connectors.kafka.client import Partition
@@ -12,6 +13,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, message, process, receive_task, service_task, start
 from tests.cluster.client import wait_until
 from tests.node.process import NodeProcess
+from tests.rest.client import result_of
 from tests.view.client import find_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
 
@@ -114,6 +116,23 @@ def test_a_killed_view_starts_each_instance_once_and_in_order(client, kafka, nod
     jobs = sorted(node.take_jobs("counted"), key=lambda job: job.processInstanceKey)
     numbers = [json.loads(job.variables)["n"] for job in jobs]
     assert [[n for n in numbers if n % 2 == it] for it in (0, 1)] == [list(range(it, 400, 2)) for it in (0, 1)]
+
+
+def test_a_source_whose_files_are_lost_continues_at_its_offsets(client, kafka, node):
+    source = client.add(topic := kafka.create_topic(), message={"name": "unheard"})
+    client.wait_for(source, state="current")
+    kafka.send(topic, b"{}")
+    client.wait_for(source, taken_count=1)
+    # An acknowledged change takes the offsets along.
+    result_of(client.request("PATCH", f"sources/{source}", json={"is_paused": False}))
+    node.kill()
+    shutil.rmtree(node.folder / "events")
+    (node.folder / "sources.json").unlink()
+    kafka.send(topic, b"{}", b"{}")
+
+    node.start()
+
+    client.wait_for(source, taken_count=3, repeated_count=0)
 
 
 def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):

@@ -1,0 +1,70 @@
+"""The view's settings as documents, which its node replicates and backs up without reading them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+# The documents that say how far a source has read.
+OFFSETS: Final = "offsets"
+
+
+class Document(msgspec.Struct):
+    """Its name is KIND/ID. Its content is empty if it was deleted, and None if no sealing key opens it."""
+
+    name: str
+    content: bytes | None
+    revision: int = 0
+    has_old_key: bool = False
+
+
+class Replica(msgspec.Struct):
+    """What the log servers have: the bucket's id, which is "" without one, its last revision, and documents."""
+
+    id: str = ""
+    revision: int = 0
+    documents: list[Document] = []
+
+
+class ReadDocuments(msgspec.Struct, tag=True):
+    """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed."""
+
+    creates: bool = False
+
+
+class WriteDocuments(msgspec.Struct, tag=True):
+    """Stores documents as the revisions after this one. An empty reply says that the outcome is not known."""
+
+    contents: dict[str, bytes]
+    after: int
+
+
+class Restored(msgspec.Struct):
+    """A backup's documents. `is_copy`: they are another cluster's."""
+
+    documents: list[Document]
+    is_copy: bool
+
+
+class Mark(msgspec.Struct):
+    """Says that a data folder has all that a bucket had up to a revision. It is newer than any other bucket."""
+
+    id: str = ""
+    revision: int = 0
+
+    @classmethod
+    def read(cls, data: Path) -> Mark | None:
+        """Return a folder's mark, if it has a readable one."""
+        with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+            return msgspec.json.decode((data / "replicated").read_bytes(), type=cls)
+        return None
+
+    def write(self, data: Path) -> None:
+        """Raises `OSError`. It needs no sync: with an older mark, the view takes the acknowledged documents again."""
+        (unfinished := data / "replicated.new").write_bytes(msgspec.json.encode(self))
+        unfinished.replace(data / "replicated")

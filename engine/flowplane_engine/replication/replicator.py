@@ -1,0 +1,188 @@
+"""Keeps the local documents and those on the log servers equal.
+
+The view changes its own files first, and acknowledges a change only when the log servers have it too. Only at its start
+does it take anything from them. The folder's `Mark` tells which side is newer.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import zlib
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.contract.documents import Document, Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.replication.part import Origin, Part
+from flowplane_engine.stalls.stall import Reason, Stall, count_of
+from flowplane_engine.support.clock import read_wall_ms
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable
+    from pathlib import Path
+
+# For what nobody waits for, such as positions.
+_INTERVAL_SECONDS: Final = 1.0
+RETRY_SECONDS: Final = 0.2
+_BATCH_BYTES: Final = 1024 * 1024
+
+
+class Outdated(Exception):
+    """The view began without the log servers, which had newer settings. It has these now, and must start again."""
+
+
+class _Failed(Exception):
+    """The log servers do not answer, or have another revision."""
+
+
+class Replicator:
+    """Writes what has changed in its parts, in their order.
+
+    Attributes:
+        is_replicated: the log servers have got all that the view began with.
+    """
+
+    def __init__(self, data: Path, ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]]) -> None:
+        self.is_replicated = False
+        self._data = data
+        self._ask = ask
+        self._mark = Mark.read(data)
+        self._parts: dict[str, Part] = {}
+        self._has_merged = False
+        # None while it is not known what the log servers have.
+        self._head: Mark | None = None
+        self._digests: dict[str, bytes | None] = {}
+        self._locked: set[str] = set()
+        self._unwritten: set[str] = set()
+        self._waiting: list[asyncio.Future[None]] = []
+        self._is_awaited = asyncio.Event()
+        self._started_at = read_wall_ms()
+
+    def add(self, parts: Iterable[Part], replica: Replica | None) -> None:
+        """Replicate these parts. First give them what they lack, if the log servers have answered."""
+        for part in parts:
+            self._parts[part.kind] = part
+            if replica is not None:
+                self._merge(part, replica)
+        self._has_merged = replica is not None
+
+    async def confirm(self) -> None:
+        """Return when a majority of the log servers has all changes so far."""
+        self._waiting.append(written := asyncio.get_running_loop().create_future())
+        self._is_awaited.set()
+        await written
+
+    def find_stalls(self) -> list[Stall]:
+        """Return a stall if the log servers have documents that this node neither has nor can open."""
+        if not self.is_replicated or not (count := len(self._locked)):
+            return []
+        summary = "Replicated settings cannot be opened"
+        explanation = f"Another key has sealed {count_of(count, 'document')}. These settings are kept, but not in use."
+        advice = "Ask an operator to add the earlier sealing key. A new setting replaces all of its kind, so wait."
+        return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, count, self._started_at, "replica")]
+
+    async def run(self) -> None:
+        """Run until this is cancelled. Raises `Outdated`."""
+        while True:
+            self._is_awaited.clear()
+            self._waiting = [it for it in self._waiting if not it.done()]
+            waiting = list(self._waiting)
+            try:
+                await self._write_changes()
+            except (_Failed, OSError):
+                self._head = None
+                await asyncio.sleep(RETRY_SECONDS if waiting else _INTERVAL_SECONDS)
+                continue
+            for written in waiting:
+                if not written.done():
+                    written.set_result(None)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_INTERVAL_SECONDS):
+                    await self._is_awaited.wait()
+
+    def _merge(self, part: Part, replica: Replica) -> bool:
+        """Return whether the part has changed."""
+        mark = self._mark
+        if mark is not None and mark.id != replica.id:
+            # The bucket is from before a restore or a downgrade, so what only it has was deleted since.
+            self._unwritten |= {
+                it.name for it in replica.documents if it.content and it.name.startswith(f"{part.kind}/")
+            }
+            return False
+        newer = [it for it in replica.documents if mark is not None and it.revision > mark.revision]
+        has_changed = write_documents(part, newer, Origin.NEWER_REPLICA)
+        return write_documents(part, replica.documents, Origin.REPLICA) or has_changed
+
+    async def _write_changes(self) -> None:
+        head = self._head or await self._compare(ReadDocuments())
+        for kind, part in self._parts.items():
+            self._unwritten |= {f"{kind}/{it}" for it in part.take_changed()}
+        while contents := self._read_unwritten():
+            head = head if head.id else await self._compare(ReadDocuments(creates=True))
+            await self._write(head, contents)
+        if not self.is_replicated and head.id:
+            head.write(self._data)
+        self.is_replicated = True
+
+    def _read_unwritten(self) -> dict[str, bytes]:
+        """Return the next documents that differ from the log servers'."""
+        contents, size = {}, 0
+        for kind, part in self._parts.items():
+            for name in sorted(it for it in self._unwritten if it.startswith(f"{kind}/")):
+                content = _pack(part.read(name.partition("/")[2]))
+                if _digest(content) == self._digests.get(name, b""):
+                    self._unwritten.remove(name)
+                    continue
+                contents[name], size = content, size + len(content)
+                if size >= _BATCH_BYTES:
+                    return contents
+        return contents
+
+    async def _write(self, head: Mark, contents: dict[str, bytes]) -> None:
+        for kind in {name.partition("/")[0] for name in contents}:
+            self._parts[kind].sync()
+        if self.is_replicated:
+            # Before the write, so that a restart does not take this view's own documents for newer ones.
+            Mark(head.id, head.revision + len(contents)).write(self._data)
+        if await self._ask(WriteDocuments(contents, head.revision)) is None:
+            raise _Failed
+        head.revision += len(contents)
+        self._locked -= contents.keys()
+        self._unwritten -= contents.keys()
+        for name, content in contents.items():
+            if content:
+                self._digests[name] = _digest(content)
+            else:
+                self._digests.pop(name, None)
+
+    async def _compare(self, request: ReadDocuments) -> Mark:
+        """Find out what the log servers have, and have every local document checked against that."""
+        if (replica := await self._ask(request)) is None:
+            raise _Failed
+        if not self._has_merged and sum(self._merge(part, replica) for part in self._parts.values()):
+            raise Outdated
+        self._has_merged = True
+        self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.documents}
+        self._locked = {it.name for it in replica.documents if it.content is None}
+        for kind, part in self._parts.items():
+            self._unwritten |= {f"{kind}/{it}" for it in part.list_ids() if part.read(it)}
+        self._head = Mark(replica.id, replica.revision)
+        return self._head
+
+
+def write_documents(part: Part, documents: Iterable[Document], origin: Origin) -> bool:
+    """Give a part the documents of its kind that could be opened, and return whether it has changed."""
+    has_changed = False
+    for document in documents:
+        kind, _, document_id = document.name.partition("/")
+        if kind == part.kind and document.content is not None:
+            has_changed |= part.write(document_id, document.content and zlib.decompress(document.content), origin)
+    return has_changed
+
+
+def _pack(content: bytes) -> bytes:
+    return content and zlib.compress(content, 1)
+
+
+def _digest(content: bytes | None) -> bytes | None:
+    return content and hashlib.sha256(content).digest()

@@ -1,0 +1,107 @@
+"""Builds the view on the settings of its folder, the log servers and a restored backup."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.contract.documents import OFFSETS, Document, ReadDocuments, Replica, Restored, WriteDocuments
+from flowplane_engine.projection.database import count_rebuilds
+from flowplane_engine.replication.files import Files
+from flowplane_engine.replication.part import Origin, Part
+from flowplane_engine.replication.positions import Positions
+from flowplane_engine.replication.replicator import RETRY_SECONDS, Replicator, write_documents
+from flowplane_engine.replication.rows import Rows, Table
+from flowplane_engine.settings.damaged_files import set_aside
+from flowplane_engine.settings.store import SettingsStore
+from flowplane_engine.storage.versions import RESTORED_SETTINGS
+from flowplane_engine.support.files import sync
+from flowplane_engine.view.pausing import pause_outbound
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.view.app import View
+
+# After this, a view that has its own files begins without the log servers, so that it can report their problem.
+_PATIENCE_SECONDS: Final = 30.0
+_BUILD: Final = "(SELECT user_version FROM pragma_user_version)"
+# No alert is written before its messages, and no repair before its instances. No file has the build 0: an alert stays
+# open although its stall's past is missing, and a restored repair stops, because the restore may be meant to undo it.
+_TABLES: Final = (
+    Table("deliveries", 32),
+    Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
+    Table("repair_items", 2000),
+    Table(
+        "repairs",
+        1,
+        from_replica=f"rebuilds = CASE WHEN rebuilds > 0 THEN {_BUILD} WHEN rebuilds < 0 THEN ~{_BUILD} ELSE 0 END",
+        from_backup="rebuilds = 0",
+    ),
+)
+
+
+async def start_view(
+    data: Path,
+    database: sqlite3.Connection,
+    ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]],
+    make_view: Callable[[Replicator], View],
+) -> tuple[View, Replicator]:
+    """Return a view that has all settings. One that may lack any waits, because an empty list would be a lie."""
+    is_whole = not (data / RESTORED_SETTINGS).exists() and _has_read_log(database)
+    deadline = time.monotonic() + _PATIENCE_SECONDS
+    while (replica := await ask(ReadDocuments())) is None and (not is_whole or time.monotonic() < deadline):
+        await asyncio.sleep(RETRY_SECONDS)
+    # A node that has lost its folder restores again, but the cluster has moved on.
+    restored = Restored([], is_copy=False) if replica and replica.id else _read_restored(data)
+    origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.BACKUP
+    replicator, files = Replicator(data, ask), Files(data)
+    write_documents(files, restored.documents, origin)
+    if restored.is_copy:
+        pause_outbound(SettingsStore(data))
+    replicator.add([files], replica)
+    view = make_view(replicator)
+    view.store.on_change = files.note_change
+    parts = _list_other_parts(view)
+    for part in parts:
+        write_documents(part, restored.documents, origin)
+    replicator.add(parts, replica)
+    view.repairs.delete_unconfirmed()
+    _finish_restore(data, restored.documents)
+    return view, replicator
+
+
+def _list_other_parts(view: View) -> list[Part]:
+    return [
+        Positions(OFFSETS, lambda: view.sources.readers),
+        Positions("exported", lambda: view.exports.exporters),
+        *(Rows(view.database, table) for table in _TABLES),
+    ]
+
+
+def _has_read_log(database: sqlite3.Connection) -> bool:
+    return count_rebuilds(database) > 1 or bool(database.execute("SELECT 1 FROM partitions").fetchone())
+
+
+def _read_restored(data: Path) -> Restored:
+    try:
+        return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
+    except FileNotFoundError:
+        pass
+    except (msgspec.MsgspecError, UnicodeError):
+        set_aside(data / RESTORED_SETTINGS)
+    return Restored([], is_copy=False)
+
+
+def _finish_restore(data: Path, documents: list[Document]) -> None:
+    file = data / RESTORED_SETTINGS
+    if any(document.content is None for document in documents):
+        set_aside(file)
+    elif file.exists():
+        file.unlink()
+        sync(data)

@@ -1,0 +1,44 @@
+"""Sets up one of each setting on a running node, and reads them back."""
+
+import base64
+
+from tests.cluster.client import wait_until
+from tests.node.process import ONE_TASK
+from tests.rest.client import result_of
+from tests.view.receiver import NETWORK
+
+OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", NETWORK
+PASSWORD = "a-password-that-no-store-may-show"
+SECTIONS = "webhooks", "exports", "sources", "monitors"
+
+
+def change(client, method, path, **body):
+    client.ask("overview")
+    return result_of(client.request(method, path, json=body or None))
+
+
+def set_up(client, port):
+    change(client, "POST", "webhooks", url=f"https://127.0.0.1:{port}/{PASSWORD}")
+    change(client, "POST", "exports", kind="events", destination={"url": f"https://127.0.0.1:{port}/{PASSWORD}"})
+    kafka = {"bootstrap_servers": f"127.0.0.1:{port}", "username": "ann", "password": PASSWORD}
+    change(client, "POST", "sources", kind="messages", kafka=kafka, topics=["orders"])
+    change(client, "POST", "monitors", name="Orders", event_types=["*"])
+    model = base64.b64encode(ONE_TASK).decode()
+    change(client, "PUT", "monitors/orders/model", file_name="orders.bpmn", content_base64=model)
+
+
+def read_settings(client):
+    """Return whether each setting is paused, by its id."""
+    return {it["id"]: it.get("is_paused") for section in SECTIONS for it in client.ask(section)["items"]}
+
+
+def read_files(node):
+    files = [file for it in (*SECTIONS, "monitor-models/") for file in node.folder.glob(f"{it}*.json")]
+    return {file.name: (file.read_bytes(), file.stat().st_mode) for file in files}
+
+
+def raise_incident(client, message):
+    key = client.start()
+    (job,) = wait_until(lambda: client.take_jobs("pay"))
+    client.post(f"jobs/{job['jobKey']}/failure", retries=0, errorMessage=message)
+    return key
