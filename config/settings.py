@@ -30,7 +30,7 @@ env = Environment(os.environ)
 
 # --- Secrets ---------------------------------------------------------------------------------------------------------
 SECRET_KEY = env.text("SECRET_KEY")
-# Fernet keys that encrypt the stored token-signing keys. The first one encrypts, and all of them decrypt.
+# Fernet keys for the stored token-signing keys and the engines' sealing keys. The first one encrypts, and all decrypt.
 MASTER_KEYS = env.fernet_keys("MASTER_KEYS")
 # The HMAC key for stored credential secrets.
 CREDENTIAL_PEPPER = env.text("CREDENTIAL_PEPPER")

@@ -81,7 +81,7 @@ def _budget(per_second: int) -> RequestBudget:
 
 
 def _store() -> BackupStore | None:
-    return BackupStore(**settings.BACKUP_STORE) if settings.BACKUP_STORE else None
+    return BackupStore(**settings.BACKUP_STORE, master_keys=settings.MASTER_KEYS) if settings.BACKUP_STORE else None
 
 
 # Backend factories, by `Region.backend`.

@@ -87,6 +87,13 @@ clusterSecret:
   key: secret
   value: ""
 
+sealingKeys:
+  # Random keys, separated by commas, for the settings in backups. The first one seals, and all open. Name an existing
+  # Secret and its entry, or give the value. With neither, the engine uses backupStore's secret key.
+  existingSecret: ""
+  key: keys
+  value: ""
+
 tokenKeys:
   # Public keys that verify access tokens: a JSON Web Key Set (RS256 or ES256), with an optional list of accepted
   # "issuers" next to "keys". A change takes effect within minutes and needs no restart.

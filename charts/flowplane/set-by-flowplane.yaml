@@ -14,6 +14,8 @@ release.version: null
 replicas: null
 requireData: null
 restoreFrom: null
+sealingKeys.existingSecret: ""
+sealingKeys.value: ""
 size.brokers: 1
 size.partitions: 1
 size.replicationFactor: 1

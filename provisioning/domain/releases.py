@@ -30,6 +30,7 @@ class Feature(Enum):
     NODE_LIST = auto()  # a token for the view may list the nodes
     LIMITS = auto()  # adjustable limits and paused processes
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
+    SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +72,9 @@ TABLE = (
     ReleaseEntry("1.4.0", EngineKind.OWN, data_format=4, adds=(Feature.VIEW,)),
     ReleaseEntry("1.5.0", EngineKind.OWN, data_format=4, adds=(Feature.NODE_LIST,)),
     ReleaseEntry("1.6.0", EngineKind.OWN, data_format=4),
-    ReleaseEntry("1.7.0", EngineKind.OWN, data_format=5, adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS)),
+    ReleaseEntry(
+        "1.7.0", EngineKind.OWN, data_format=5, adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS)
+    ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

@@ -10,21 +10,23 @@ from django.db.models.functions import Now
 
 from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
-from provisioning.domain.releases import Feature, supports
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.validation import Changes
 
+_IF_SEALED = f"if release {FIRST_RELEASE_WITH[Feature.SEALED_SETTINGS]} or later has written the backup"
 _RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
 RESTORE_WARNINGS = (
     "A restore deletes the history: finished instances do not come back, not even those from before the restored time.",
     _RUNNING_INSTANCES,
-    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now. No backup has them, so they "
-    "do not come back if they were deleted or node 0 has lost its disk. Sources do not read their records again.",
+    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now, and do not come back if they "
+    "were deleted. Sources do not read their records again.",
+    f"If node 0 has lost its disk, outside events are gone, and the settings come back only {_IF_SEALED}.",
 )
 NOT_COPIED = (
-    "A copy has none of the original’s finished instances, outside events, monitors, webhooks, exports and Kafka "
-    "sources. What is still needed must be set up again before the original is deleted."
+    "A copy has none of the original’s finished instances and outside events. It gets the monitors, and the webhooks, "
+    f"exports and Kafka sources in a paused state, {_IF_SEALED}."
 )
 COPY_WARNINGS = (
     NOT_COPIED,
@@ -32,8 +34,8 @@ COPY_WARNINGS = (
     "The copy has its own address, and starts without credentials, a backup schedule and alert mails.",
 )
 _DELETION_WARNING = (
-    "No backup has the cluster’s finished instances, outside events, monitors, webhooks, exports and Kafka sources. "
-    "They are lost once the deletion is final."
+    "No backup has the cluster’s finished instances and outside events. They are lost once the deletion is final. "
+    f"Its monitors, webhooks, exports and Kafka sources can be restored only {_IF_SEALED}."
 )
 
 

@@ -305,11 +305,14 @@ def test_resize_backup_clone_upgrade_undo_and_delete(
     (engine,) = namespace.get("pod/engine-0")["spec"]["containers"]
     assert engine["resources"]["limits"]["memory"] == "1Gi"
 
+    assert eventually(lambda: customer.request("GET", f"{path}/view/monitors").ok, seconds=120)
+    customer.api("POST", f"{path}/view/monitors", {"name": "Copied", "event_types": ["none"]})
     run_operation(customer, "POST", f"{path}/backups")
     (backup,) = customer.api("GET", f"{path}/backups")["items"]
     start_instances(customer, cluster, 3)
     clone = create_healthy_cluster(customer, channel="next", from_backup=backup["id"], archive_days=1)
     assert complete_instances(customer, clone) == {1, 2}
+    assert eventually(lambda: customer.request("GET", f"/clusters/{clone['id']}/view/monitors/copied").ok, seconds=120)
     # Web reads this from the store itself.
     assert eventually(lambda: customer.api("GET", f"/clusters/{clone['id']}/archive")["earliest"], seconds=60)
     purge = run_operation(customer, "DELETE", f"/clusters/{clone['id']}?purge=true")
@@ -347,6 +350,7 @@ def check_deletion(customer: Customer, cluster: Mapping[str, Any], namespace: Na
         f"PersistentVolumeClaim data-engine-0, volume {volume}",
         "StatefulSet engine",
         "Secret engine-tls",
+        "Secret sealing-keys",
         "NetworkPolicy default-deny",
     } <= set(report["removed"])
     assert len(report["kept"]) == 2, "the manual backup and the pre-upgrade backup"

@@ -31,11 +31,20 @@ def cluster(stack, customer):
 
 
 def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cluster):
+    def list_webhooks(of):
+        def ask():
+            return customer.request("GET", f"{of.path}/view/webhooks").json().get("items")
+
+        return [(it["id"], it["is_paused"]) for it in wait_for(ask, seconds=120, what="The view")]
+
+    assert list_webhooks(cluster) == []
+    webhook = customer.api("POST", f"{cluster.path}/view/webhooks", {"url": "https://localhost:1/alerts"})["id"]
     backup = cluster.back_up()
     cluster.client.create(3)
 
     with running_cluster(stack, customer, from_backup=backup) as copy:
         assert copy.client.complete_waiting() == {1, 2}
+        assert list_webhooks(copy) == [(webhook, True)]
     assert cluster.client.list_waiting() == {1, 2, 3}
 
     drill = customer.wait_for_operation(customer.api("POST", f"/backups/{backup}/drill"))
@@ -47,6 +56,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
     preview = cluster.request("restore-backup?dry_run=true", backup=backup)
     assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(preview)
     assert not (cluster.data / "previous").exists()
+    assert list_webhooks(cluster) == [(webhook, False)]
     cluster.client.create(4)
     cluster.change("suspend")
     cluster.change("resume")

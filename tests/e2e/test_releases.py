@@ -98,21 +98,32 @@ def change_release(stack, cluster, ledger, change, release):
     return backup["id"]
 
 
+def add_monitor(cluster, name, beside):
+    path = f"{cluster.path}/view/monitors"
+    found = wait_for(lambda: cluster.customer.request("GET", path).json().get("items"), seconds=120, what="The view")
+    assert {monitor["id"] for monitor in found} == set(beside)
+    cluster.customer.api("POST", path, {"name": name, "event_types": ["*"]})
+
+
 @pytest.mark.parametrize("size", ["resilient", "small"])
 def test_a_cluster_goes_to_this_release_and_back_with_every_acknowledged_instance(stack, size):
     ledger = Ledger()
     request = {"plan_type": size, "release": PREVIOUS_RELEASE, "archive_days": 7}
     with running_cluster(stack, stack.customer(), **request) as cluster:
         retried(cluster.client.deploy)
+        add_monitor(cluster, "before", beside=[])
 
         change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)
+        add_monitor(cluster, "upgraded", beside=["before"])
         upgraded_at, upgraded = mark_time(), ledger.copy()
         backup = change_release(stack, cluster, ledger, "downgrade", PREVIOUS_RELEASE)
+        add_monitor(cluster, "downgraded", beside=["before", "upgraded"])
+        change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)
 
-        # The previous release restores what this one has backed up and archived, and the cluster can upgrade again.
+        # The previous release cannot read backups with settings, and has left them intact.
         cluster.change("restore-backup", backup=backup)
         with connect(stack, cluster) as engine:
             replace(upgraded, attempted=ledger.attempted).check(engine)
             cluster.change("restore-to-time", as_of=upgraded_at)
             upgraded.check(engine)
-        change_release(stack, cluster, upgraded, "upgrade", CURRENT_RELEASE)
+        add_monitor(cluster, "restored", beside=["before", "upgraded", "downgraded"])

@@ -49,6 +49,14 @@
       name: {{ $secret.existingSecret | default "cluster-secret" | quote }}
       key: {{ and $secret.existingSecret $secret.key | default "secret" | quote }}
 {{- end }}
+{{- $sealing := .Values.sealingKeys | default dict }}
+{{- if or $sealing.value $sealing.existingSecret }}
+- name: FLOWPLANE_ENGINE_SEALING_KEYS
+  valueFrom:
+    secretKeyRef:
+      name: {{ $sealing.existingSecret | default "sealing-keys" | quote }}
+      key: {{ and $sealing.existingSecret $sealing.key | default "keys" | quote }}
+{{- end }}
 {{- if $store.enabled }}
 {{- $keys := and $store.existingSecret $store.secretKeys | default dict }}
 {{- range $name, $key := dict "ACCESS_KEY" ($keys.accessKey | default "access-key") "SECRET_KEY" ($keys.secretKey | default "secret-key") }}

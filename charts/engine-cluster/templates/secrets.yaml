@@ -41,3 +41,16 @@ immutable: true
 data:
   secret: {{ $secret.value | default "" | b64enc | default $present | default (randAlphaNum 48 | b64enc) | quote }}
 {{- end }}
+{{- $sealing := .Values.sealingKeys | default dict }}
+{{- if and $sealing.value (not $sealing.existingSecret) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: sealing-keys
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "sealing-keys") | nindent 2 }}
+type: Opaque
+data:
+  keys: {{ $sealing.value | b64enc | quote }}
+{{- end }}

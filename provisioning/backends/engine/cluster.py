@@ -24,8 +24,8 @@ def with_view_warning(node_id: int, message: str) -> str:
     if node_id != VIEW_NODE:
         return message
     return (
-        f"{message} Only this node has the finished instances, outside events, monitors, webhooks, exports and Kafka "
-        "sources, which do not come back."
+        f"{message} Only this node has the finished instances and outside events, which do not come back. Before "
+        "release 1.7.0, neither do monitors, webhooks, exports and Kafka sources."
     )
 
 

@@ -19,7 +19,7 @@ from typing import Any
 from common.errors import Permanent
 
 MAX_MANIFEST_BYTES = 2**20
-ARCHIVE_FORMAT = 3
+ARCHIVE_FORMATS = (3, 4)
 SELF_CONTAINED_FORMATS = (1, 2)
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MILLISECOND = timedelta(milliseconds=1)
@@ -145,7 +145,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
     version = _number(document, "format")
     if version in SELF_CONTAINED_FORMATS and "archive" not in document:
         return None
-    if version != ARCHIVE_FORMAT:
+    if version not in ARCHIVE_FORMATS:
         raise _Invalid(f"its format {version} is unknown")
     archive = _member(document, "archive", dict)
     manifest = Manifest(

@@ -72,6 +72,7 @@ class BackupStore:
     Attributes:
         endpoint: address such as "https://s3.example:9000", without a path.
         path_style: True if the bucket is named in the path instead of the host name.
+        master_keys: what the keys for sealing settings in the store are derived from.
     """
 
     endpoint: str
@@ -80,6 +81,7 @@ class BackupStore:
     access_key: str = field(repr=False)
     secret_key: str = field(repr=False)
     path_style: bool = True
+    master_keys: tuple[str, ...] = field(default=(), repr=False)
 
     def __post_init__(self) -> None:
         # The setting accepts a path. S3 has no use for one, and an engine would refuse to start with it.

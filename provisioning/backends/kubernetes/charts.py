@@ -23,6 +23,7 @@ import yaml
 
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
+from provisioning.backends.engine.sealing import derive_sealing_keys
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.chart_errors import explain_helm_error, refuse_reserved_values
 from provisioning.backends.kubernetes.kinds import (
@@ -54,6 +55,7 @@ PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\nplaceholder"
 KEYS = '{"keys": [], "of": "placeholder"}'
 ACCESS_KEY = "placeholder-access-key"
 STORE_SECRET = "placeholder-store-secret"  # noqa: S105
+SEALING_KEYS = "placeholder-for-sealing"
 SHARED_SECRET = "placeholder-secret-that-the-nodes-share"  # noqa: S105
 
 
@@ -136,7 +138,7 @@ class Charts:
             "managedBy": MANAGER,
         }
         # A region's values may spell out the chart's defaults for these, which must not replace the cluster's own.
-        fixed = {
+        fixed: dict[str, Any] = {
             "size": {
                 # The quota follows the pods, so that a new number of nodes is no drift before the planner acts on it.
                 "brokers": max(inputs.replicas, desired.size.replication_factor),
@@ -148,6 +150,8 @@ class Charts:
             # Only the reconciler may restart an engine: the template also changes while it serves.
             "updateStrategy": "OnDelete",
         }
+        if derive_sealing_keys(desired, self._settings.store):
+            fixed["sealingKeys"] = {"value": SEALING_KEYS}
         return _merge(values, _merge(self._settings.values, fixed))
 
     def _store_values(self) -> dict[str, Any]:
@@ -176,6 +180,7 @@ class Charts:
             PRIVATE_KEY: secrets.pair.key.decode(),
             KEYS: secrets.jwks,
             SHARED_SECRET: secrets.cluster_secret,
+            SEALING_KEYS: derive_sealing_keys(desired, store),
             ACCESS_KEY: store.access_key if store else "",
             STORE_SECRET: store.secret_key if store else "",
         }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from provisioning.backends.engine.node import restore_from
+from provisioning.backends.engine.sealing import derive_sealing_keys
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
@@ -53,6 +54,8 @@ def build_environment(
         values |= _store_values(desired, settings.store)
         if desired.archives_log:
             values["ARCHIVE_INTERVAL"] = ARCHIVE_INTERVAL_SECONDS
+    if keys := derive_sealing_keys(desired, settings.store):
+        values["SEALING_KEYS"] = keys
     return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}}
 
 

@@ -16,12 +16,14 @@ import yaml
 from django.conf import settings
 from django.core.management import CommandError, call_command
 
+from provisioning.backends.engine.sealing import derive_sealing_keys
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
+from provisioning.domain.releases import CURRENT_RELEASE
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, DesiredRelease, Lifecycle
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Region
 from tests.provisioning.backends.kubernetes_harness import IMAGE, NEXT, REPLICATED, SMALL
@@ -74,14 +76,14 @@ def test_a_region_without_an_image_is_refused_by_name(
 @pytest.mark.kubernetes
 @pytest.mark.parametrize("data", [DesiredData(), DesiredData(2, BackupRef(UUID(int=5), 17))], ids=["own", "restored"])
 def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -> None:
-    store = BackupStore("http://store.example:9000", "local", "backups", "access", "secret")
+    store = BackupStore("http://store.example:9000", "local", "backups", "access", "secret", master_keys=("m",))
     helm, network = shutil.which("helm"), {"cidr": "198.51.100.7/32", "port": 9000}
     assert helm is not None, "`make test-kubernetes` provides helm"
     region = KubernetesSettings(
         "r", None, settings.CHART, Path("ca"), Path("key"), helm, IMAGE, store=store,
         values={"backupStore": {"network": network}},
     )  # fmt: skip
-    desired = replace(DESIRED, data=data)
+    desired = replace(DESIRED, data=data, release=DesiredRelease(CURRENT_RELEASE))
     pair = KeyPair(b"-----BEGIN CERTIFICATE-----\nx\n", b"-----BEGIN PRIVATE KEY-----\ny\n")
     secrets = ClusterSecrets(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
     renderer, inputs = Charts(region), RenderInput(desired)
@@ -92,12 +94,25 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
         "digest": desired.digest,
         "tls": {"certificate": pair.chain.decode(), "key": pair.key.decode()},
         "tokenKeys": {"jwks": secrets.jwks},
+        "sealingKeys": {"value": derive_sealing_keys(desired, store)},
     }
     values["backupStore"] |= {"accessKey": store.access_key, "secretKey": store.secret_key}
 
     plain = helm_template(helm, str(desired.cluster_id), values)
 
     assert sorted(map(canonical, substituted)) == sorted(map(canonical, plain))
+    assert "sealing-keys" in {obj["metadata"]["name"] for obj in plain}
+
+
+def test_a_cluster_opens_only_its_own_settings_and_those_of_its_original() -> None:
+    def derive(number, *master_keys, source=None):
+        store = BackupStore("http://store.example", "local", "backups", "access", "secret", master_keys=master_keys)
+        desired = replace(DESIRED, cluster_id=UUID(int=number), release=DesiredRelease(CURRENT_RELEASE))
+        return derive_sealing_keys(replace(desired, data=DesiredData(1, source)), store).split(",")
+
+    assert derive(1, "old") != derive(2, "old") != derive(2, "new")
+    assert derive(1, "new", "old") == derive(1, "new") + derive(1, "old")
+    assert derive(2, "old", source=BackupRef(UUID(int=1), 7)) == derive(2, "old") + derive(1, "old")
 
 
 @pytest.mark.parametrize(
