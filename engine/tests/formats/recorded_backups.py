@@ -13,7 +13,7 @@ from tests.view.client import ViewClient
 from tests.view.settings import OPTIONS, set_up
 
 # The commit that first wrote each backup format. docs/admin/engine.md has the same list.
-FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7"}
+FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7", 4: "f3f21f3"}
 
 
 def archive_of(version):
