@@ -188,6 +188,11 @@ class ViewEngine:
         for source in self.request("GET", "/view/v1/sources").json()["items"]:
             self.request("DELETE", f"/view/v1/sources/{source['id']}")
 
+    def read_stored(self, section, setting_id):
+        """Return a setting with its secrets."""
+        files = (self._folder / "data").glob(f"{section}*.json")
+        return next(it for file in files for it in json.loads(file.read_text()) if it["id"] == setting_id)
+
     def wait_for_view(self):
         wait_for(self._has_view, seconds=60, what="The engine's view")
 

@@ -10,6 +10,7 @@ from django.views.decorators.http import require_http_methods
 from common.errors import ControlPlaneError
 from console.monitors.forms import MonitorForm
 from console.views.common import status_of
+from console.workflows.editing import explain, read_etag
 from console.workflows.page import Json, ViewPage, view_page
 from tenants.roles import Permission
 
@@ -20,14 +21,15 @@ def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
     """Create a monitor, or with an id change one."""
     monitor = page.query("monitors", monitor_id) if monitor_id else {}
     form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor))
+    etag = read_etag(page, monitor)
     if form.is_valid():
         try:
-            saved = _save(page, monitor_id, form.as_request())
+            saved = _save(page, monitor_id, form.as_request(), etag)
         except ControlPlaneError as error:
-            form.add_error(None, error.message)
+            form.add_error(None, explain(error))
         else:
             return redirect(page.url("monitor", saved["id"]))
-    return page.render("monitors/form", {"form": form, "monitor": monitor}, status_of(form))
+    return page.render("monitors/form", {"form": form, "monitor": monitor, "etag": etag}, status_of(form))
 
 
 @require_http_methods(["GET", "POST"])
@@ -54,7 +56,7 @@ def _offer(page: ViewPage, monitor: Json) -> dict[str, list[tuple[str, str]]]:
     }
 
 
-def _save(page: ViewPage, monitor_id: str, body: Json) -> Json:
+def _save(page: ViewPage, monitor_id: str, body: Json, etag: str | None) -> Json:
     if monitor_id:
-        return page.change("change_monitor", monitor_id, body=body)
+        return page.change("change_monitor", monitor_id, body=body, if_match=etag)
     return page.change("create_monitor", body=body)

@@ -10,6 +10,8 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError
 from console.views.common import status_of
+from console.workflows import editing
+from console.workflows.editing import SettingForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import selectors, services
 from provisioning.errors import ViewUnavailable
@@ -22,8 +24,8 @@ _LATEST_ALERTS = 10
 _DELIVERIES_PER_PAGE = 20
 
 
-class WebhookForm(forms.Form):
-    """A new webhook."""
+class WebhookForm(SettingForm):
+    """A webhook."""
 
     url = forms.CharField(
         label="URL",
@@ -82,12 +84,35 @@ def webhook_new(page: ViewPage) -> HttpResponse:
     form = WebhookForm(data, initial={"name": page.cluster.row.name})
     if form.is_valid():
         try:
-            webhook = page.change("create_webhook", body=form.cleaned_data)
+            webhook = page.change("create_webhook", body=form.as_request())
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
             return page.render("webhook_secret", {"webhook": webhook})
     return page.render("webhook_new", {"form": form}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_edit(page: ViewPage, webhook_id: str) -> HttpResponse:
+    """Change a webhook."""
+    webhook = page.query("webhooks", webhook_id)
+    return editing.edit(page, "webhook", webhook, WebhookForm, webhook["origin"])
+
+
+@require_POST
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_pause(page: ViewPage, webhook_id: str) -> HttpResponse:
+    """Pause or resume a webhook."""
+    return editing.set_paused(page, "webhook", webhook_id)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("alerts", Permission.WORKFLOWS_WRITE)
+def webhook_rotate(page: ViewPage, webhook_id: str) -> HttpResponse:
+    """Replace a webhook's signing secret."""
+    webhook = page.query("webhooks", webhook_id)
+    return editing.rotate_secret(page, "webhook", webhook, webhook["origin"])
 
 
 @require_http_methods(["GET", "POST"])
@@ -123,8 +148,10 @@ def _query_all(page: ViewPage) -> Json:
     for webhook in webhooks:
         webhook["reasons"] = [_REASONS.get(reason, reason) for reason in webhook["reasons"]]
     names = {webhook["id"]: webhook["name"] for webhook in webhooks}
+    paused = {webhook["id"] for webhook in webhooks if webhook.get("is_paused")}
     wanted = {name: query.get(name) for name in ("webhook", "state", "cursor")}
     deliveries = page.query_part("deliveries", limit=str(_DELIVERIES_PER_PAGE), **wanted)
     for row in deliveries["items"]:
+        row["is_paused"] = row["webhook_id"] in paused
         row |= {"webhook_name": names.get(row["webhook_id"], ""), "title": _MESSAGES.get(row["type"], row["type"])}
     return {"webhooks": webhooks, "deliveries": deliveries, "alerts": page.query("alerts", limit=str(_LATEST_ALERTS))}

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, NamedTuple
 from django import forms
 from django.utils.html import format_html
 
+from console.workflows.editing import SettingForm
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
 from provisioning.workflows.contract import max_length
@@ -67,8 +68,8 @@ class Setting(NamedTuple):
 FORMS: dict[str, type[ExportForm]] = {}
 
 
-class ExportForm(forms.Form):
-    """A new export. All fields but its `options` describe the destination. A subclass with a `name` is offered.
+class ExportForm(SettingForm):
+    """An export. All fields but its `options` describe the destination. A subclass with a `name` is offered.
 
     Attributes:
         unit: what the export counts.
@@ -92,6 +93,10 @@ class ExportForm(forms.Form):
         super().__init_subclass__()
         if name := vars(cls).get("name"):
             FORMS[name] = cls
+
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        return {**super().read_initial(setting), **setting["destination"]}
 
     @classmethod
     def read_address(cls, export: Json) -> str:
@@ -181,6 +186,10 @@ class _EventsForm(ExportForm):
         super().__init__(*arguments, **options)
         self.order_fields([name for name in self.fields if name not in self.options])
 
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        return super().read_initial(setting) | {"types": [it for it in setting["types"] if it in EVENT_TYPES]}
+
     def clean_processes(self) -> list[str]:
         return str(self.cleaned_data["processes"]).replace(",", " ").split()
 
@@ -259,6 +268,10 @@ class TracesForm(ExportForm):
         widget=forms.TextInput(attrs={"inputmode": "decimal"}),
         error_messages={"required": "Enter a percentage."},
     )
+
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        return super().read_initial(setting) | {"sampling": f"{setting['sampling'] * 100:.10f}".rstrip("0").rstrip(".")}
 
     def clean_headers(self) -> dict[str, str]:
         """Return the values by name. OpenTelemetry's own settings have = between the two."""

@@ -5,11 +5,12 @@ from __future__ import annotations
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
-from django.views.decorators.http import require_GET, require_http_methods
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
-from console.workflows.export_forms import FORMS
+from console.workflows import editing
+from console.workflows.export_forms import FORMS, ExportForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import policy
 from provisioning.errors import NoView
@@ -53,6 +54,31 @@ def export_new(page: ViewPage) -> HttpResponse:
 
 @require_http_methods(["GET", "POST"])
 @view_page("exports", Permission.WORKFLOWS_WRITE)
+def export_edit(page: ViewPage, export_id: str) -> HttpResponse:
+    """Change an export."""
+    export = page.query("exports", export_id)
+    form = _find_form(export)
+    return editing.edit(page, "export", export, form, form.read_address(export))
+
+
+@require_POST
+@view_page("exports", Permission.WORKFLOWS_WRITE)
+def export_pause(page: ViewPage, export_id: str) -> HttpResponse:
+    """Pause or resume an export."""
+    return editing.set_paused(page, "export", export_id)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("exports", Permission.WORKFLOWS_WRITE)
+def export_rotate(page: ViewPage, export_id: str) -> HttpResponse:
+    """Replace an export's signing secret."""
+    export = page.query("exports", export_id)
+    form = _find_form(export)
+    return editing.rotate_secret(page, "export", export, form.read_address(export), form=form)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("exports", Permission.WORKFLOWS_WRITE)
 def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
     """Confirm the removal of an export."""
     if page.request.method == "POST":
@@ -63,12 +89,14 @@ def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
     return page.render("export_delete", {"export": export})
 
 
+def _find_form(export: Json) -> type[ExportForm]:
+    return next(it for it in FORMS.values() if it.kind == export["kind"] and it.address_member in export["destination"])
+
+
 def _query_exports(page: ViewPage) -> list[Json]:
     exports: list[Json] = page.query("exports")["items"]
     for export in exports:
-        form = next(
-            it for it in FORMS.values() if it.kind == export["kind"] and it.address_member in export["destination"]
-        )
+        form = _find_form(export)
         export.update(title=form.title, unit=form.unit, rejected_label=form.rejected_label, note=form.note)
         export.update(address=form.read_address(export), settings=list(form.list_settings(export)))
     return exports

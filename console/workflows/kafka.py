@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from django import forms
 
+from console.workflows.editing import SettingForm
+from console.workflows.page import Json
 from provisioning.workflows.contract import max_length, members_of
 
 _DEFAULT_MECHANISM, *_OTHER_MECHANISMS = members_of("KafkaConnection")["sasl_mechanism"]["examples"]
 
 
-class KafkaForm(forms.Form):
+class KafkaForm(SettingForm):
     """Its fields have the names that the view expects."""
+
+    removable = SettingForm.removable | {"username": "User name and password"}
 
     bootstrap_servers = forms.CharField(
         max_length=max_length("KafkaConnection", "bootstrap_servers"),
@@ -50,3 +54,9 @@ class KafkaForm(forms.Form):
         required=False,
         help_text="How Kafka checks the user name and password.",
     )
+
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        kafka: Json = setting.get("destination", setting)["kafka"]
+        mechanism = kafka["sasl_mechanism"] if kafka["sasl_mechanism"] in _OTHER_MECHANISMS else ""
+        return super().read_initial(setting) | kafka | {"sasl_mechanism": mechanism}

@@ -62,9 +62,11 @@ class ViewPage:
         given = {name: value for name, value in parameters.items() if value}
         return self.accept(workflows.query(self.actor, self.cluster, target, given))
 
-    def change(self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None) -> Json:
+    def change(
+        self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None, if_match: str | None = None
+    ) -> Json:
         """Run an operation of the view's contract, and return its response."""
-        return workflows.change(self.actor, self.cluster, operation, name, body)
+        return workflows.change(self.actor, self.cluster, operation, name, body, if_match=if_match)
 
     def accept(self, answer: Json) -> Json:
         """Return an answer with its times parsed, and note its age."""

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from django import forms
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
-from django.views.decorators.http import require_GET, require_http_methods
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError
 from console.views.common import status_of
+from console.workflows import editing
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning.errors import NoView
@@ -32,12 +35,16 @@ def _text(label: str, help_text: str) -> forms.CharField:
 
 
 class EventsForm(KafkaForm):
-    """A new source of events."""
+    """A source of events."""
 
     topics = forms.CharField(
         max_length=5000, help_text="One or more, separated by commas.", error_messages={"required": "Enter a topic."}
     )
     start = _start("earliest")
+
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        return {**super().read_initial(setting), **(setting["message"] or {}), "topics": ", ".join(setting["topics"])}
 
     def as_request(self) -> Json:
         """Return the body for the view."""
@@ -47,7 +54,7 @@ class EventsForm(KafkaForm):
 
 
 class MessagesForm(EventsForm):
-    """A new source of messages."""
+    """A source of messages."""
 
     start = _start("latest")
     name = _text("Message name", "Without one, a message is named after its CloudEvent’s type.")
@@ -63,6 +70,13 @@ class MessagesForm(EventsForm):
         initial=600,
         help_text="A message waits this long for its instance, and a repeated one is ignored meanwhile.",
     )
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        # A program may have set a time that the form does not offer.
+        if seconds := self.initial.get("time_to_live_seconds"):
+            field: Any = self.fields["time_to_live_seconds"]
+            field.choices = sorted(({seconds: f"{seconds:,} s"} | _LIFETIMES).items())
 
     def as_request(self) -> Json:
         """Return the body for the view."""
@@ -98,6 +112,22 @@ def source_new(page: ViewPage) -> HttpResponse:
         else:
             return redirect(page.url("sources"))
     return page.render("source_new", {"form": form, "kind": kind}, status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page("events", Permission.WORKFLOWS_WRITE)
+def source_edit(page: ViewPage, source_id: str) -> HttpResponse:
+    """Change a source."""
+    source = page.query("sources", source_id)
+    form = MessagesForm if source["message"] else EventsForm
+    return editing.edit(page, "source", source, form, source["kafka"]["bootstrap_servers"])
+
+
+@require_POST
+@view_page("events", Permission.WORKFLOWS_WRITE)
+def source_pause(page: ViewPage, source_id: str) -> HttpResponse:
+    """Pause or resume a source."""
+    return editing.set_paused(page, "source", source_id)
 
 
 @require_http_methods(["GET", "POST"])

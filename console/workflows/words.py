@@ -30,7 +30,9 @@ STATES = {
         "unmatched": ("waits", "Not received"),
     },
     "alert": {"open": ("waits", "Open"), "closed": ("done", "Closed")},
+    "webhook": {"paused": ("waits", "Paused")},
     "export": {
+        "paused": ("waits", "Paused"),
         "current": ("runs", "Up to date"),
         "copying": ("moves", "Sending the history"),
         "behind": ("waits", "Behind"),
@@ -38,6 +40,7 @@ STATES = {
         "waiting": ("waits", "Waits for the view"),
     },
     "source": {
+        "paused": ("waits", "Paused"),
         "starting": ("moves", "Connecting"),
         "current": ("runs", "Up to date"),
         "behind": ("waits", "Behind"),

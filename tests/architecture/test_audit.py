@@ -161,6 +161,8 @@ def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
         return {"kafka": engine.kafka, "topics": [unique("orders")]}
     if route.pattern.endswith("sources/new"):
         return engine.kafka | {"tls": "on", "topics": unique("orders"), "start": "latest"}
+    if route.pattern.endswith("source_id>/edit"):
+        return engine.kafka | {"tls": "on", "topics": "orders", "time_to_live_seconds": 60}
     if route.pattern.endswith("exports"):
         return {"destination": engine.destination}
     if route.pattern.endswith("exports/new"):

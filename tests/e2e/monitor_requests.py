@@ -19,7 +19,7 @@ QUESTIONS = (
     "events?type={event_type}&source={event_source}&subject={event_subject}&id={event_id}",
     "event-types",
     "monitors",
-    *(f"{_MONITOR}{question}" for question in ("", "/graph", "/variants", "/comparison")),
+    *(f"{_MONITOR}{question}" for question in ("", "/graph", "/model", "/variants", "/comparison")),
     _MONITOR + "/cases?key={event_subject}&activity={event_type}",
     _MONITOR + "/steps?key={event_subject}",
 )

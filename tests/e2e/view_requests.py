@@ -151,7 +151,20 @@ class ViewRequests:
         wait_for(lambda: self.expect(200, "GET", delivery).json()["error"] or None, seconds=60, what="The delivery")
         self.expect(200, "POST", f"{delivery}/replay")
         assert text in self._customer.page(self._address("alerts"))
+        self._change(webhook, body, f"alerts/{webhook}", name=text, url=body["url"])
+        self._rotate(webhook, f"alerts/{webhook}")
         self.expect(204, "DELETE", webhook)
+
+    def _change(self, path, body, page, **fields):
+        self.expect(412, "PATCH", path, body, {"If-Match": f'"{self._names["request_text"]}"'})
+        self.expect(200, "PATCH", path, body, {"If-Match": self.expect(200, "GET", path).headers["ETag"]})
+        assert self.submit(f"{page}/edit", **fields)
+        self.expect(200, "PATCH", path, {"is_paused": True})
+
+    def _rotate(self, path, page):
+        etag = self.expect(200, "POST", f"{path}/rotate-secret").headers["ETag"]
+        self.submit(f"{page}/rotate")
+        assert self.expect(200, "GET", path).headers["ETag"] != etag
 
     def export(self):
         """Set up exports to an address that the view refuses to connect to, wait for their errors, and remove them."""
@@ -162,7 +175,9 @@ class ViewRequests:
         self.expect(400, "POST", "exports", body | {"destination": form | {"api_key": secret, secret: secret}})
         self.expect(201, "POST", "exports", body | {"includes_variables": True})
         self.expect(409, "POST", "exports", body)
-        self.expect(204, "DELETE", f"exports/{self._wait_for_failed_export()}")
+        export = f"exports/{self._wait_for_failed_export()}"
+        self._change(export, body, export, api_key=secret, **form)
+        self.expect(204, "DELETE", export)
         self.expect(404, "DELETE", "exports/{export_credentials}")
         assert self.submit("exports/new", api_key=secret, **form)
         assert self.submit(f"exports/{self._wait_for_failed_export()}/delete")
@@ -178,7 +193,8 @@ class ViewRequests:
             events | {"destination": {"kafka": kafka, "topic": name}},
             {"kind": "traces", "destination": {"url": url, "headers": {"key": secret}, "service_name": name}},
         ):
-            self.expect(201, "POST", "exports", body)
+            if "secret" in (created := self.expect(201, "POST", "exports", body).json()):
+                self._rotate(f"exports/{created['id']}", f"exports/{created['id']}")
         assert self.submit("exports/new?to=kafka", topic=name, tls="on", **kafka)
         self.submit("exports/new?to=webhook", url=url, processes=processes)
         assert self.expect(200, "GET", "exports").json()["total"] == 5
@@ -206,7 +222,9 @@ class ViewRequests:
             assert self.submit("sources/new", topics=topic, start="earliest", tls="on", **kafka)
             first, second = wait_for(find_failed, seconds=60, what="The sources' errors")
             assert topic in self._customer.page(self._address("sources"))
-            self.expect(204, "DELETE", f"sources/{first['id']}")
+            source = f"sources/{first['id']}"
+            self._change(source, body, source, topics=topic, name=topic, tls="on", time_to_live_seconds=60, **kafka)
+            self.expect(204, "DELETE", source)
             assert self.submit(f"sources/{second['id']}/delete")
         self.expect(404, "DELETE", "sources/{source_credentials}")
 

@@ -84,7 +84,7 @@ def test_a_member_sets_an_export_up_reads_its_error_and_removes_it(exports, view
 
     html = wait_for(lambda: text if "Failing" in (text := text_of(client, exports)) else None, seconds=60, what="It")
     assert [text for text in ("is not public", "orders.*", "An API key", "Included") if text not in html] == []
-    assert "hidden" not in html.split('id="exports"')[1].split("</section>")[0]
+    assert "hidden" not in html.split('id="exports"')[1].split("</section>")[0].replace('type="hidden"', "")
     assert 'id="exports" hx-swap-oob' in client.get(exports, headers={"HX-Request": "true"}).text
     (export_id,) = set(re.findall("ex_[0-9a-f]{16}", html))
     removal = f"{exports}/{export_id}/delete"
@@ -150,3 +150,41 @@ def test_an_earlier_release_is_told_to_upgrade(cluster, browser, api, alice, rel
     assert (sentence in html, "Set up export" in html) == (True, False)
     problem = api(alice).get(f"/api/v1{exports}").json()
     assert (problem["code"], sentence in problem["detail"]) == ("no_view", True)
+
+
+def open_form(client, address):
+    """Return what a browser would send of an untouched form."""
+    context = client.get(address).context
+    return {it.name: it.value() for it in context["form"] if it.value()} | {"etag": context["etag"]}
+
+
+def test_each_form_changes_only_what_a_member_touches(exports, view_engine, browser, bob):
+    client, url, kafka = browser(bob), view_engine.webhook_url, view_engine.kafka
+    events = {"kind": "events", "includes_history": True, "includes_variables": True, "types": ["variable.set"]}
+    traces = {"kind": "traces", "sampling": 1 / 3, "destination": {"url": url, "headers": {"url": "old"}}}
+    source = {"kind": "messages", "kafka": kafka, "topics": ["a", "b"], "message": {"time_to_live_seconds": 7}}
+    topic, password = events | {"destination": {"kafka": kafka, "topic": "a"}}, ("hidden-word", "new")
+    search = {"kind": "search", "destination": view_engine.destination}
+    for place, body, typed, replacement in (
+        ("exports", search, {"api_key": "new"}, ("hidden-key", "new")),
+        ("exports", topic, {"password": "new"}, password),
+        ("exports", events | {"destination": {"url": url}}, {"url": f"{url}2"}, (url, f"{url}2")),
+        ("exports", traces, {"removed": "headers"}, ("{'url': 'old'}", "{}")),
+        ("sources", source, {"password": "new"}, password),
+        ("alerts/webhooks", {"url": url, "name": "Old", "processes": ["a b"]}, {"name": "New"}, ("'Old'", "'New'")),
+    ):
+        section = place.removeprefix("alerts/")
+        created = view_engine.request("POST", f"/view/v1/{section}", json=body).json()
+        address = f"{exports.removesuffix('exports')}{place}/{created['id']}"
+        before, form = view_engine.read_stored(section, created["id"]), open_form(client, f"{address}/edit")
+        saved, stale = (client.post(f"{address}/edit", form | typed) for _ in range(2))
+        assert (saved.status_code, "Somebody has changed" in stale.text) == (302, True), body
+        after = view_engine.read_stored(section, created["id"])
+        assert str(after | {"revision": ""}) == str(before).replace(*replacement)
+        for is_paused in ("true", "false"):
+            listed = client.post(f"{address}/pause", {"is_paused": is_paused}, follow=True).text
+            assert (">Paused<" in listed, f"{address}/rotate" in listed) == (is_paused == "true", "secret" in created)
+        if "secret" in created:
+            form = {"etag": client.get(f"{address}/rotate").context["etag"]}
+            shown, _reloaded = (client.post(f"{address}/rotate", form) for _ in range(2))
+            assert created["secret"] != view_engine.read_stored(section, created["id"])["secret"] in shown.text

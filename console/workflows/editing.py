@@ -1,0 +1,116 @@
+"""Edits, pauses and resumes a webhook, an export or a source, and rotates its secret."""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar, Self
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+
+from common.errors import ControlPlaneError
+from console.views.common import status_of
+from console.workflows.page import Json, ViewPage
+from provisioning.errors import StaleGeneration
+
+_LISTS = {"webhook": "alerts", "export": "exports", "source": "sources"}
+# No response has these, so their fields begin empty.
+_UNSHOWN = ("url", "username", "password", "api_key", "headers", "ca_certificate")
+_FIXED = ("start", "includes_history")
+_STALE = "Somebody has changed this since you opened the form, so nothing was saved. Go back, and open the form again."
+
+
+class SettingForm(forms.Form):
+    """Creates a setting, or edits one.
+
+    Attributes:
+        removable: the labels of the fields whose stored value may be removed, if the form has them.
+    """
+
+    removable: ClassVar[dict[str, str]] = {"ca_certificate": "CA certificate", "headers": "Headers"}
+
+    @classmethod
+    def read_initial(cls, setting: Json) -> Json:
+        """Return the fields' values for a response of the view."""
+        return setting | {"processes": ", ".join(setting.get("processes", ()))}
+
+    @classmethod
+    def for_editing(cls, data: Any, setting: Json) -> Self:
+        """Return the form for a setting that exists."""
+        form = cls(data, initial=cls.read_initial(setting))
+        for name, field in form.fields.items():
+            if name in _UNSHOWN:
+                field.required, field.widget.attrs["placeholder"] = False, "Unchanged"
+            elif name in _FIXED:
+                field.disabled, field.widget = True, forms.HiddenInput()
+        if choices := {name: label for name, label in cls.removable.items() if name in form.fields}:
+            form.fields["removed"] = forms.MultipleChoiceField(
+                label="Remove what is stored", choices=choices, required=False, widget=forms.CheckboxSelectMultiple
+            )
+        return form
+
+    def as_request(self) -> Json:
+        """Return the body for a creation."""
+        return dict(self.cleaned_data)
+
+    def as_change(self) -> Json:
+        """Return the body for a change. It lacks the untouched fields, which may not show all that a program set."""
+        touched = {*self.changed_data, *self.cleaned_data.pop("removed", ())}
+
+        def select(members: Json) -> Json:
+            groups = {key: select(it) for key, it in members.items() if key not in self.fields and isinstance(it, dict)}
+            return {key: groups.get(key, it) for key, it in members.items() if key in touched or groups.get(key)}
+
+        return select(self.as_request())
+
+
+def read_etag(page: ViewPage, setting: Json) -> str | None:
+    """Return the ETag that a setting had when its form was opened. An engine before 1.7.0 has none."""
+    return page.request.POST.get("etag") or setting.get("etag")
+
+
+def explain(error: ControlPlaneError) -> str:
+    """Return what a form says about a refused change."""
+    return _STALE if isinstance(error, StaleGeneration) else error.message
+
+
+def edit(page: ViewPage, noun: str, setting: Json, form_class: type[SettingForm], address: str) -> HttpResponse:
+    """Show or save a setting's form."""
+    form = form_class.for_editing(page.request.POST if page.request.method == "POST" else None, setting)
+    context = _describe(page, noun, setting, address)
+    if form.is_valid():
+        try:
+            page.change(f"change_{noun}", setting["id"], body=form.as_change(), if_match=context["etag"])
+        except ControlPlaneError as error:
+            form.add_error(None, explain(error))
+        else:
+            messages.success(page.request, f"The {noun} was saved.")
+            return redirect(context["list_url"])
+    return page.render("setting_edit", context | {"form": form}, status_of(form))
+
+
+def set_paused(page: ViewPage, noun: str, setting_id: str) -> HttpResponse:
+    """Pause or resume a setting."""
+    is_paused = page.request.POST.get("is_paused") != "false"
+    page.change(f"change_{noun}", setting_id, body={"is_paused": is_paused})
+    messages.success(page.request, f"The {noun} was {'paused' if is_paused else 'resumed'}.")
+    return redirect(page.url(_LISTS[noun]))
+
+
+def rotate_secret(page: ViewPage, noun: str, setting: Json, address: str, **shown: Any) -> HttpResponse:
+    """Confirm a rotation, and show the new secret once. The ETag keeps a reload from replacing that secret."""
+    context = _describe(page, noun, setting, address)
+    if page.request.method != "POST":
+        return page.render("setting_rotate", context)
+    try:
+        rotated = page.change(f"rotate_{noun}_secret", setting["id"], if_match=context["etag"])
+    except StaleGeneration:
+        messages.error(page.request, f"The {noun} has changed since you opened the page, so its secret stays as it is.")
+        return redirect(context["list_url"])
+    return page.render(f"{noun}_secret", {noun: rotated, **shown})
+
+
+def _describe(page: ViewPage, noun: str, setting: Json, address: str) -> Json:
+    listed = {"list_name": _LISTS[noun], "list_url": page.url(_LISTS[noun])}
+    return {"noun": noun, "address": address, "etag": read_etag(page, setting), **listed}
