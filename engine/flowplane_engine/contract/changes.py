@@ -82,7 +82,7 @@ def require_again(given: Json, **stored: object) -> None:
     """Raise `ValueError` if a stored secret would follow a new address, where whoever chose that could read it."""
     for name, value in stored.items():
         if value and name not in given:
-            raise ValueError(f"Stored credentials are not sent to a new address. Give the `{name}` again.")
+            raise ValueError(f"Stored credentials are not sent to a new address or without TLS. Give “{name}” again.")
 
 
 def _find_structs(annotation: Any) -> list[type[msgspec.Struct]]:

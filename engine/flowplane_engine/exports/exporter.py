@@ -35,7 +35,7 @@ _CLEAN_UP_SECONDS: Final = 900.0
 _UNWATCHED_SECONDS: Final = 10.0
 _CURRENT_MS: Final = 10 * SECOND
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
-_REBUILT: Final = "The view was rebuilt before all records were sent. Those that the log no longer had are lost."
+_UNSENT: Final = "The export was behind when this cluster was copied, restored or lost a disk. Records may be missing."
 _HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
 
 
@@ -110,7 +110,7 @@ class Exporter:
         position.sent_count, position.rejected_count, was_behind = msgspec.msgpack.decode(content)
         self._journal.store_position(self.export.id, position)
         if was_behind:
-            self._note_error(_REBUILT)
+            self._note_error(_UNSENT)
 
     def copy_again(self) -> None:
         """Send all that the view has once more."""

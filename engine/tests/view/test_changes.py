@@ -91,11 +91,11 @@ def test_a_monitor_and_its_model_are_guarded(view):
 @pytest.mark.parametrize(
     ("kind", "change", "words"),
     [
-        ("search", {"destination": {"url": OTHER}}, "`api_key` again"),
-        ("traces", {"destination": {"url": "http://one.test"}}, "`headers` again"),
-        ("topic", {"destination": {"kafka": {"bootstrap_servers": "one.test,two.test"}}}, "`password` again"),
-        ("source", {"kafka": {"bootstrap_servers": "one.test:1"}}, "`password` again"),
-        ("source", {"kafka": {"tls": False}}, "`password` again"),
+        ("search", {"destination": {"url": OTHER}}, "“api_key” again"),
+        ("traces", {"destination": {"url": "http://one.test"}}, "“headers” again"),
+        ("topic", {"destination": {"kafka": {"bootstrap_servers": "one.test,two.test"}}}, "“password” again"),
+        ("source", {"kafka": {"bootstrap_servers": "one.test:1"}}, "“password” again"),
+        ("source", {"kafka": {"tls": False}}, "“password” again"),
         ("source", {"kafka": {"password": ""}}, "SASL needs"),
         ("source", {"start": "earliest"}, "cannot change"),
         ("source", {"message": None}, "not valid"),
