@@ -1,16 +1,16 @@
 """The view's SQLite file and its tables. Times are in ms since 1970.
 
-Everything in these tables comes from the log, so a release with another layout drops them and reads the log again.
+The tables are defined as release 1.6.0 has them. Every change belongs in `migrations.py`.
 """
 
 from __future__ import annotations
 
 import sqlite3
-import zlib
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.projection.migrations import ADDED_TABLES, migrate
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -79,12 +79,9 @@ _INDEXES: Final = {
     "messages_by_state": "messages (state, published_at)",
     "topics_by_time": "topics (seen_at)",
 }
-# These columns of `elements` are no part of the layout, so that an upgrade and a downgrade keep the history. Rows that
-# release 1.5.0 has written lack them. `completed_at` is the end of an activity that was compensated afterwards.
-# `is_final`: it has ended, and no compensation can make it active again.
-_ADDED_COLUMNS: Final = ("end_distance", "end_rank", "completed_at", "is_final")
-_LAYOUT: Final = f"{zlib.crc32(repr((_TABLES, _INDEXES)).encode()):x}"
-# What the spans of sampled instances need. These tables are no part of the layout either.
+# Releases up to 1.6.0 delete the history unless the stored identity begins with this value.
+_LAYOUT: Final = "1c9f806b"
+# What the spans of sampled instances need.
 TRACE_TABLES: Final = {
     "traced_instances": "(instance INTEGER PRIMARY KEY, traceparent TEXT)",
     # In the order in which they ended. A compensation changes the element's own `parent`, `state` and `ended_at`.
@@ -92,6 +89,8 @@ TRACE_TABLES: Final = {
         ended_at INT, noted_at INT, UNIQUE (instance, element))""",
     "failed_attempts": "(instance INT, element INT, failed_at INT, worker TEXT, retries INT)",
 }
+# All tables that come from the log or describe it.
+HISTORY_TABLES: Final = (*_TABLES, *TRACE_TABLES, *ADDED_TABLES, "gaps", "source", "tree_sizes")
 _SETTINGS: Final = """
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
@@ -106,22 +105,35 @@ CREATE TEMP TABLE omitted_elements (key INTEGER PRIMARY KEY, ended_at INT);
 """
 
 
-def open_database(file: Path | str, origin: str = "") -> sqlite3.Connection:
-    """Open the file. Its tables start empty unless they hold this origin's log in this release's layout."""
+def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connection:
+    """Open and migrate the file. Its tables start empty unless they hold this origin's log. `None` accepts any."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     for name, columns in TRACE_TABLES.items():
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
     database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")
-    identity = f"{_LAYOUT} {origin}"
-    if database.execute("SELECT identity FROM source").fetchall() != [(identity,)]:
+    stored = read_origin(database)
+    if stored is None or origin not in (None, stored):
         clear_tables(database)
-        with transaction(database):
-            database.execute("DELETE FROM source")
-            database.execute("INSERT INTO source VALUES (?)", (identity,))
-    _add_columns(database)
+        write_origin(database, origin or "")
+    with transaction(database):
+        migrate(database)
     return database
+
+
+def read_origin(database: sqlite3.Connection) -> str | None:
+    """Return which log the tables hold, or `None` if the file has no history that this release can read."""
+    (identity,) = database.execute("SELECT identity FROM source").fetchone() or ("",)
+    layout, _, origin = str(identity).partition(" ")
+    return origin if layout == _LAYOUT else None
+
+
+def write_origin(database: sqlite3.Connection, origin: str) -> None:
+    """Store which log the tables hold. This works inside and outside a transaction."""
+    identity = (f"{_LAYOUT} {origin}",)
+    if not database.execute("UPDATE source SET identity = ?", identity).rowcount:
+        database.execute("INSERT INTO source VALUES (?)", identity)
 
 
 def _contains_text(text: str | None, part: str) -> bool:
@@ -148,15 +160,8 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE INDEX {name} ON {columns}")
         for name in (*TRACE_TABLES, "tree_sizes"):
             database.execute(f"DELETE FROM {name}")
-        _add_columns(database)
+        migrate(database)
     shrink_file(database)
-
-
-def _add_columns(database: sqlite3.Connection) -> None:
-    present = {name for (name,) in database.execute("SELECT name FROM pragma_table_info('elements')")}
-    for name in _ADDED_COLUMNS:
-        if name not in present:
-            database.execute(f"ALTER TABLE elements ADD COLUMN {name} INT")
 
 
 def count_rebuilds(database: sqlite3.Connection) -> int:

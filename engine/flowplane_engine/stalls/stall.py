@@ -31,6 +31,7 @@ class Reason(StrEnum):
         return reason
 
     SHORTAGE = "shortage", "A shortage of memory or disk"
+    NODE_DOWN = "node_down", "A node that is down"
     LAGGING_VIEW = "lagging_view", "A view that lags"
     INCIDENT = "incident", "Incidents"
     PAUSED_PROCESS = "paused_process", "A process that is paused"

@@ -1,0 +1,43 @@
+"""The periods of which the view lacks the history or the outside events."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+
+if TYPE_CHECKING:
+    import sqlite3
+
+GapKind = Literal["history", "events"]
+# Of each kind. Beyond it the two nearest gaps become one, so nothing that is unknown ever counts as known.
+MAX_GAPS: Final = 50
+
+
+class Gap(NamedTuple):
+    """A period, including both ends. `since` is 0 if its start is not known."""
+
+    since: int
+    until: int
+
+
+def add_gap(database: sqlite3.Connection, kind: GapKind, since: int, until: int) -> None:
+    """Store a gap, and merge it with those that it touches. This works inside and outside a transaction."""
+    gaps: list[Gap] = []
+    for gap in sorted([*list_gaps(database, kind), Gap(min(since, until), until)]):
+        if gaps and gap.since <= gaps[-1].until:
+            gaps[-1] = Gap(gaps[-1].since, max(gaps[-1].until, gap.until))
+        else:
+            gaps.append(gap)
+    if len(gaps) > MAX_GAPS:
+        _, index = min((later.since - gap.until, index) for index, (gap, later) in enumerate(pairwise(gaps)))
+        gaps[index : index + 2] = [Gap(gaps[index].since, gaps[index + 1].until)]
+    # The new rows cover the old ones, so a crash between the statements loses no gap.
+    (last,) = database.execute("SELECT max(rowid) FROM gaps").fetchone()
+    rows = ", ".join(["(?, ?, ?)"] * len(gaps))
+    database.execute(f"INSERT INTO gaps VALUES {rows}", [value for gap in gaps for value in (kind, *gap)])
+    database.execute("DELETE FROM gaps WHERE kind = ? AND rowid <= ?", (kind, last))
+
+
+def list_gaps(database: sqlite3.Connection, kind: GapKind) -> list[Gap]:
+    """Return the gaps of a kind, the oldest first."""
+    return [Gap(*row) for row in database.execute("SELECT since, until FROM gaps WHERE kind = ? ORDER BY 1", (kind,))]
