@@ -45,12 +45,18 @@ class Alerts:
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
         self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
         self.deliveries = Deliveries(database, settings.networks)
-        self.webhooks = store.open(Section.WEBHOOKS, CHANNELS)
+        self._store = store
+        self._is_running = False
         self._database = database
         self._follower = follower
         self._find_stalls = find_stalls
         self._senders: dict[str, asyncio.Task[None]] = {}
         self._have_changed = asyncio.Event()
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the stored webhooks, before `run`."""
+        self.webhooks = self._store.open(Section.WEBHOOKS, CHANNELS)
 
     def add_webhook(self, webhook: Channel) -> None:
         """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
@@ -80,19 +86,24 @@ class Alerts:
         self.deliveries.delete_old(self._list_owners() - {webhook_id})
 
     async def run(self) -> None:
-        """Run until this is cancelled."""
-        await asyncio.gather(self._watch(), self._deliver(), self._delete_old())
+        """Open, close and deliver alerts until this is cancelled."""
+        self._is_running = True
+        await asyncio.gather(self._deliver(), self._delete_old())
 
     def _list_owners(self) -> set[str]:
         """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""
         return {*self.webhooks, *(() if self.webhooks.is_complete() else self.deliveries.list_webhooks())}
 
-    async def _watch(self) -> None:
+    async def watch(self) -> None:
+        """Look for stalls until this is cancelled. A standby does so too, so that no delay begins again with `run`."""
         follower = self._follower
         while True:
             await asyncio.sleep(self._interval_seconds)
             is_complete = follower.progress.is_current and follower.is_complete
             stalls = self._find_stalls(follower.as_of if is_complete else None)
+            if not self._is_running:
+                self.evaluator.observe(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+                continue
             # One transaction, so that no alert changes without its messages.
             with transaction(self._database):
                 changed = self.evaluator.evaluate(

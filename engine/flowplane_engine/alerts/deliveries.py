@@ -16,7 +16,7 @@ from flowplane_engine.support.times import DAY, SECOND
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Collection, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from flowplane_engine.connectors.base.channel import Channel
     from flowplane_engine.outbound.sender import Sender
@@ -33,6 +33,8 @@ _PATIENCE_MS: Final = DAY
 _MAX_REJECTIONS: Final = 5
 _KEPT_MS: Final = 30 * DAY
 _PAUSE_SECONDS: Final = 0.1
+# After this a message goes out anyway, because it may be about the log servers.
+_REPLICATION_SECONDS: Final = 30.0
 
 # The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
 # machine's, by which a receiver checks the signature.
@@ -56,13 +58,18 @@ SELECT id, due_at FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER 
 
 
 class Deliveries:
-    """Sends each webhook's messages in order, at least once."""
+    """Sends each webhook's messages in order, at least once.
+
+    Attributes:
+        replicate: returns when the log servers have the queues, so that a successor repeats a message with its id.
+    """
 
     def __init__(self, database: sqlite3.Connection, networks: Sequence[str]) -> None:
         """`networks` are allowed although they are not public."""
         database.executescript(_TABLES)
         self._database = database
         self._networks = networks
+        self.replicate: Callable[[], Awaitable[None]] | None = None
         self._senders: dict[str, Sender] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
@@ -133,6 +140,9 @@ class Deliveries:
             self._senders[webhook.kind] = Sender(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
         query = "SELECT message_id, body FROM deliveries WHERE id = ?"
         message_id, body = self._database.execute(query, (delivery,)).fetchone()
+        if self.replicate is not None:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self.replicate(), _REPLICATION_SECONDS)
         headers = {"content-type": "application/json"} | webhook.make_headers(
             message_id, read_wall_ms() // SECOND, body
         )

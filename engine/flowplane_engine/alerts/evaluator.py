@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
 # These are known even if the view has no instances, such as on a full disk.
-_WITHOUT_INSTANCES: Final = (Reason.SHORTAGE, Reason.LAGGING_VIEW)
+_WITHOUT_INSTANCES: Final = (Reason.NODE_DOWN, Reason.SHORTAGE, Reason.LAGGING_VIEW)
 _MAX_CLOSED: Final = 1000
 _KEPT_MS: Final = 30 * DAY
 _MAX_TEXT_LENGTH: Final = 1000
@@ -90,17 +90,7 @@ class Evaluator:
             seconds: the time of a clock that never jumps.
             is_complete: the view could look at all instances. Otherwise `stalls` has at most what lags.
         """
-        if not is_complete or self._watched_since is None:
-            self._watched_since = seconds if is_complete else None
-        is_settled = self._watched_since is not None and seconds - self._watched_since >= 2 * self._delay
-        found = {stall.id: stall for stall in stalls if is_settled or stall.reason in _WITHOUT_INSTANCES}
-        alerts = self.list_open()
-        # A full list may have left out any stall.
-        gone = [key for key in alerts if key not in found] if is_settled and len(stalls) < MAX_STALLS else []
-        self._found_since = {key: self._found_since.get(key, seconds) for key in found if key not in alerts}
-        self._gone_since = {
-            key: self._gone_since.get(key, seconds) for key in gone if not self._is_forgotten(alerts[key], now)
-        }
+        found, alerts = self.observe(stalls, now, seconds, is_complete=is_complete), self.list_open()
         closed = [alerts[key] for key, since in self._gone_since.items() if seconds - since >= 2 * self._delay]
         self._database.executemany("UPDATE alerts SET closed_at = ? WHERE id = ?", [(now, alert) for alert in closed])
         lasting = [key for key, since in self._found_since.items() if seconds - since >= self._delay]
@@ -110,12 +100,30 @@ class Evaluator:
         for key in found.keys() & alerts.keys():
             self._note(alerts[key], found[key], now)
         # After the loss of its file, the view must find its stalls again before it says that all is well.
-        self._is_sure |= is_settled and (not self._found_since or bool(opened))
+        self._is_sure |= self._is_settled(seconds) and (not self._found_since or bool(opened))
         return [*closed, *(alerts[key] for key in opened)]
+
+    def observe(self, stalls: Sequence[Stall], now: int, seconds: float, *, is_complete: bool) -> dict[str, Stall]:
+        """Note which stalls are there or away, and return those that count, by their ids. It changes no alert."""
+        if not is_complete or self._watched_since is None:
+            self._watched_since = seconds if is_complete else None
+        is_settled = self._is_settled(seconds)
+        found = {stall.id: stall for stall in stalls if is_settled or stall.reason in _WITHOUT_INSTANCES}
+        alerts = self.list_open()
+        # A full list may have left out any stall.
+        gone = [key for key in alerts if key not in found] if is_settled and len(stalls) < MAX_STALLS else []
+        self._found_since = {key: self._found_since.get(key, seconds) for key in found if key not in alerts}
+        self._gone_since = {
+            key: self._gone_since.get(key, seconds) for key in gone if not self._is_forgotten(alerts[key], now)
+        }
+        return found
 
     def delete_old(self, now: int) -> None:
         """Delete the oldest of the closed alerts."""
         self._database.execute(_FORGET, (now - _KEPT_MS, _MAX_CLOSED))
+
+    def _is_settled(self, seconds: float) -> bool:
+        return self._watched_since is not None and seconds - self._watched_since >= 2 * self._delay
 
     def _note(self, alert: int, stall: Stall, now: int) -> None:
         token = None

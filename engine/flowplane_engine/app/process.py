@@ -10,14 +10,18 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.status import NodeStatus
+from flowplane_engine.app.view_child import Services
 from flowplane_engine.app.view_host import ViewHost
+from flowplane_engine.app.view_keeper import ViewKeeper
 from flowplane_engine.app.view_routes import ViewRoutes
 from flowplane_engine.backup.archiving import Archiver
 from flowplane_engine.backup.routes import BackupRoutes
+from flowplane_engine.backup.view_data import ViewData
 from flowplane_engine.backup.writer import BackupWriter
 from flowplane_engine.gateway import methods, node_handlers
 from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.documents import DocumentStore
+from flowplane_engine.node.event_log import EventLog
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.single import SingleNode
 from flowplane_engine.rest import RestService
@@ -50,13 +54,17 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server)
     documents, interval = DocumentStore(node, Sealer(settings.sealing_keys)), settings.archive_interval_seconds
-    writer = BackupWriter(node, versions, settings.store, documents, writes_points=bool(interval))
-    archiver = Archiver(node, writer, interval)
     verifier, handlers = _make_verifier(settings), node_handlers(node)
     authorize = verifier.authorize if verifier else None
-    resources = ResourceMeter(node, folder.path)
-    view = ViewHost(node, resources, settings, versions.current, RestService(handlers, node).route, documents)
-    backups = BackupRoutes(node, writer, versions, settings, view.wait_for_documents)
+    resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
+    services = Services(resources, RestService(handlers, node).route, documents, events)
+    keeper = ViewKeeper(node, settings, versions, services)
+    view, view_data = (
+        ViewHost(node, keeper, events, has_view=settings.has_view),
+        ViewData(node, documents, events, keeper),
+    )
+    writer = BackupWriter(node, versions, settings.store, view_data, writes_points=bool(interval))
+    archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
     status = NodeStatus(node, versions, archiver, view)
     management = ManagementServer({**status.routes, **backups.routes, **node.routes})

@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
 from flowplane_engine.contract.documents import Mark
+from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Generation
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.versions import DataVersions, Origin
+from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -92,4 +94,9 @@ def _change_release(folder: DataFolder, versions: DataVersions, settings: Settin
     if current.is_before("1.7.0") and Mark.read(folder.path) is not None:
         # Such a release changes settings only in this folder, so the log servers' may be outdated.
         Mark().write(folder.path)
+    if current.is_before("1.7.0") and settings.has_view and not versions.is_empty:
+        Generation.delete(folder.path)
+        if folder.layout.node_id == EARLIER_VIEW_NODE:
+            name = str(folder.path.resolve()) if folder.layout.is_cluster else ""
+            Generation(current.name, read_wall_ms(), read_wall_ms(), name).write(folder.path)
     replace(current, release=__version__).write(folder.path)

@@ -57,7 +57,7 @@ class ViewRoutes:
         return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
     async def _list_nodes(self, _body: bytes) -> HttpResponse:
-        """Each node answers this itself, because it matters most while the view's node is down."""
+        """Each node answers this itself, because it matters most while no view does."""
         topology = self._topology
         partitions = topology.layout.partition_ids
         nodes = [

@@ -108,6 +108,8 @@ class Archive:
         """Download a manifest and the files that it describes, and verify them."""
         manifest = self._find_backup(source.number) if source.time is None else self._find_time(source.time)
         size = manifest.archive.size if manifest.archive else sum(file.size for file in manifest.files.values())
+        # The view's checkpoint is only unpacked, which takes half as many copies.
+        size -= manifest.archive.checkpoint_size // 2 if manifest.archive else 0
         if shutil.disk_usage(self._folder).free < _COPIES_IN_A_RESTORE * size + spare_bytes:
             raise TransferFailed(Reason.DISK_FULL)
         if manifest.archive is None:

@@ -64,7 +64,7 @@ class Archiver:
             changed_at = await self._writer.find_unwritten_change()
         except (LogUnavailable, RequestFailed):
             return None
-        # An older change of the settings is in another node's restore point.
+        # An older change of the settings or events is in another node's restore point.
         if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):
             return None
         archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine import __version__
+from flowplane_engine.contract.history import EVENT_RECORDS, ORIGINALS
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -16,8 +17,8 @@ if TYPE_CHECKING:
 MANIFEST: Final = "manifest.json"
 # docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
 BACKUP_FORMAT: Final = 4
-# Earlier releases can restore a chain without documents.
-_WITHOUT_DOCUMENTS: Final = 3
+# Earlier releases can restore a chain without the view's data.
+_WITHOUT_VIEW: Final = 3
 DOCUMENTS_FILE: Final = "documents"
 # What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64
@@ -43,6 +44,11 @@ def file_names(partition: int) -> tuple[str, str]:
     return f"snapshot{suffix}", f"log{suffix}"
 
 
+def name_earlier_log(partition: int) -> str:
+    """Return the name of the records between the view's checkpoint and a partition's snapshot."""
+    return f"earlier-log-{partition}"
+
+
 class Chain(msgspec.Struct):
     """The segments that a manifest refers to (`backup.segments`).
 
@@ -52,6 +58,8 @@ class Chain(msgspec.Struct):
         checksums: of each log's last record, by which a node knows that its log continues the chain.
         size, snapshot_size: the bytes of all files and of the snapshots among them, unpacked.
         documents: the origin and revision of the view's documents that it has (`backup.documents`).
+        events: the id of the event log, and its last record that it has.
+        generation, checkpoint_size: of the view's files in the first segment (`backup.view_data`).
     """
 
     chain: str
@@ -63,6 +71,14 @@ class Chain(msgspec.Struct):
     digest: str = NO_DIGEST
     size: int = 0
     documents: tuple[str, int] | None = None
+    events: tuple[str, int] | None = None
+    generation: int = 0
+    checkpoint_size: int = 0
+
+    @property
+    def has_view_data(self) -> bool:
+        """Whether it has settings, events or history."""
+        return bool(self.documents or self.events or self.checkpoint_size)
 
 
 class Counts(msgspec.Struct, frozen=True):
@@ -109,7 +125,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         """Return a manifest for these partitions, as of the chain's beginning."""
         first, *further = contents
         positions = first.snapshot_position, first.position
-        needed = BACKUP_FORMAT if chain.documents else _WITHOUT_DOCUMENTS
+        needed = BACKUP_FORMAT if chain.has_view_data else _WITHOUT_VIEW
         return cls(needed, __version__, chain.since, *positions, further_partitions=further, archive=chain)
 
     @classmethod
@@ -140,7 +156,8 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     def file_names(self) -> list[str]:
         """The files that belong to the backup, besides the manifest."""
         names = [name for partition in self.partitions for name in file_names(partition)]
-        return [*names, DOCUMENTS_FILE] if self.archive and self.archive.documents else names
+        of_view = [DOCUMENTS_FILE, EVENT_RECORDS, *ORIGINALS, *map(name_earlier_log, self.partitions)]
+        return names + of_view if self.archive and self.archive.has_view_data else names
 
     @classmethod
     def read(cls, folder: Path) -> Manifest:

@@ -5,27 +5,28 @@ from __future__ import annotations
 import logging
 import shutil
 from itertools import takewhile
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
-from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
+from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.backup.documents import read_documents
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
-from flowplane_engine.contract.protocol import has_settings
+from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
+from flowplane_engine.contract.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.contract.protocol import FOLDER, has_settings
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
-from flowplane_engine.storage.layout import VIEW_NODE
 from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
-from flowplane_engine.storage.versions import RESTORED_SETTINGS, Origin
+from flowplane_engine.storage.versions import RESTORED_HISTORY, RESTORED_SETTINGS, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_privately
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.records import StoredBatch
-    from flowplane_engine.storage.usage import HourlyCounts
     from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
@@ -59,6 +59,17 @@ _FAILURES: Final = {
     Reason.OTHER_PARTITIONS: (Problem.BACKUP_UNUSABLE, "it has another number of partitions"),
     Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
+
+
+class _Backup(NamedTuple):
+    manifest: Manifest
+    replays: dict[int, Replay]
+    documents: list[Document]
+
+    @property
+    def is_used(self) -> bool:
+        chain = self.manifest.archive
+        return bool(chain and chain.has_view_data) or any(it.engine.state.processes for it in self.replays.values())
 
 
 def is_available_locally(versions: DataVersions, settings: Settings, requested: Origin) -> bool:
@@ -86,7 +97,9 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
     versions.delete(versions.fetched)
     folder = versions.make_scratch_folder()
     try:
-        download = Download(Source.parse(requested.backup), settings.disk_reserve_bytes)
+        # With less, a running view would delete the history that a rollback needs.
+        for_view = 2 * SPARE_BYTES_FOR_EVENTS if (settings.data / FOLDER).exists() else 0
+        download = Download(Source.parse(requested.backup), settings.disk_reserve_bytes + for_view)
         await Transfer(download, settings.store, str(folder)).run()
         if len(Manifest.read(folder).partitions) != settings.layout.partitions:
             raise TransferFailed(Reason.OTHER_PARTITIONS)
@@ -106,15 +119,20 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
-    states, started, documents = ({}, None, []) if is_copied else await _load(versions, settings, requested)
+    backup = None if is_copied else await _load(versions, settings, requested)
+    # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
+    replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
+    states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
     folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
-    if started is not None:
-        write_inherited(folder.path, requested.timeline, started)
-    # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
-    if documents and layout.node_id == VIEW_NODE and not has_settings(settings.data):
-        is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
-        write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(documents, is_copy)))
+    if backup is not None:
+        write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
+        # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
+        if backup.documents and not has_settings(settings.data):
+            is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
+            write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy)))
+        if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
+            _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.engine.list_tables)
@@ -132,30 +150,33 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
 
 
-async def _load(
-    versions: DataVersions, settings: Settings, requested: Origin
-) -> tuple[dict[int, SavedState], HourlyCounts, list[Document]]:
-    """Return the backup's partitions, its started instances and the view's documents."""
+def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[int, SavedState]) -> None:
+    """The view reads these files while the node already serves."""
+    target.mkdir(mode=0o700)
+    for name in backup.manifest.file_names:
+        if (fetched / name).exists():
+            (target / name).hardlink_to(fetched / name)
+    plan = ReplayPlan({}, backup.manifest.until)
+    for partition, content in backup.manifest.partitions.items():
+        (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)
+        logs = [name_earlier_log(partition), log]
+        plan.partitions[partition] = PartitionPlan(snapshot, content.snapshot_position, logs, *ends)
+    (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
+
+
+async def _load(versions: DataVersions, settings: Settings, requested: Origin) -> _Backup:
     try:
         await fetch(versions, settings, requested)
-        replays, until = _read(versions.fetched), Manifest.read(versions.fetched).until
-        documents = read_documents(versions.fetched, until, Sealer(settings.sealing_keys))
+        return _read(versions.fetched, Sealer(settings.sealing_keys))
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
         raise CannotRun(
             problem, f"The backup {requested.backup} cannot be restored: {reason}. No data was changed."
         ) from None
-    # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
-    lowest = int(settings.layout.is_cluster)
-    states = {
-        partition: SavedState(max(replay.position, lowest), replay.engine) for partition, replay in replays.items()
-    }
-    return states, count_started(replay.engine.state for replay in replays.values()), documents
 
 
-def _read(folder: Path) -> dict[int, Replay]:
-    """Return the partitions in a backup."""
+def _read(folder: Path, sealer: Sealer) -> _Backup:
     replays, batches = {}, {}
     try:
         manifest = Manifest.read(folder)
@@ -170,7 +191,7 @@ def _read(folder: Path) -> dict[int, Replay]:
     age_ms = max(read_wall_ms() - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
     for replay in replays.values():
         replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
-    return replays
+    return _Backup(manifest, replays, read_documents(folder, manifest.until, sealer))
 
 
 def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:

@@ -65,15 +65,7 @@ class _LatestTask:
 class BackupRoutes:
     """The backup routes of a node. Progress is not persisted across restarts, so every request is safe to repeat."""
 
-    def __init__(
-        self,
-        node: Node,
-        writer: BackupWriter,
-        versions: DataVersions,
-        settings: Settings,
-        wait_for_documents: Callable[[], Awaitable[None]],
-    ) -> None:
-        self._wait_for_documents = wait_for_documents
+    def __init__(self, node: Node, writer: BackupWriter, versions: DataVersions, settings: Settings) -> None:
         self._node = node
         self._writer = writer
         self._versions = versions
@@ -101,12 +93,8 @@ class BackupRoutes:
         number = _read_number(query, "number")
         if self._node.state != "serving":
             return NOT_READY
-        self._backup.begin(number, partial(self._take_backup, number))
+        self._backup.begin(number, partial(self._writer.take_backup, number))
         return self._backup.describe(number)
-
-    async def _take_backup(self, number: int) -> None:
-        await self._wait_for_documents()
-        await self._writer.take_backup(number)
 
     async def _get_backup(self, query: Query) -> HttpResponse:
         return self._backup.describe(_read_number(query, "number"))

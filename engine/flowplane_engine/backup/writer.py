@@ -11,7 +11,7 @@ import logging
 import secrets
 import shutil
 import zlib
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec import structs
@@ -30,10 +30,10 @@ from flowplane_engine.backup.contents import (
 from flowplane_engine.backup.counts import count_running
 from flowplane_engine.backup.documents import write_changes
 from flowplane_engine.backup.transfer import Append, FindNewest, Transfer
-from flowplane_engine.log import frames
+from flowplane_engine.backup.view_data import ViewData, export_log
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
-from flowplane_engine.node.documents import Changes, DocumentStore
+from flowplane_engine.node.documents import Changes
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.snapshotting import SnapshotFailed
 from flowplane_engine.storage.backup_location import to_datetime
@@ -53,6 +53,8 @@ logger = logging.getLogger(__name__)
 
 # A chain may have as much log as snapshots, but at least this, which takes a few seconds to replay.
 MIN_CHAIN_LOG_BYTES: Final = 32 * 1024 * 1024
+# Restoring a checkpoint is much faster than projecting the log, but each chain uploads one.
+_CHECKPOINT_BYTES_PER_LOG_BYTE: Final = 8
 MAX_CHAIN_SEGMENTS: Final = 1440
 # A chain can only be deleted from its end, so this is how long data can outlive a retention.
 MAX_CHAIN_MS: Final = 7 * 24 * 3_600_000
@@ -80,11 +82,11 @@ class BackupWriter:
         node: Node,
         versions: DataVersions,
         store: StoreSettings | None,
-        documents: DocumentStore,
+        view: ViewData,
         *,
         writes_points: bool,
     ) -> None:
-        self._documents = documents
+        self._view = view
         self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
@@ -99,10 +101,8 @@ class BackupWriter:
         self._counts = [*self._counts[1 - _MAX_COUNTS :], count_running(states, time)]
 
     async def find_unwritten_change(self) -> int | None:
-        """Return when the view's documents last changed, unless this node has written that. Raises `RequestFailed`."""
-        head, chain = await self._documents.read_head(), self._last_written and self._last_written.archive
-        origin, revision = chain.documents if chain and chain.documents else ("", 0)
-        return None if origin.startswith(head.id) and revision >= head.revision else head.time
+        """Return when settings or events last changed, unless this node has written that. Raises `RequestFailed`."""
+        return await self._view.find_change(self._last_written.archive if self._last_written else None)
 
     async def take_backup(self, number: int) -> None:
         """Back up everything that has been acknowledged so far.
@@ -112,6 +112,8 @@ class BackupWriter:
         """
         async with self._writing:
             with self._explaining_errors():
+                if not self._view.views.find_generation():
+                    await self._view.views.wait_until_whole()
                 # A backup that is taken because the last one is damaged must not build on it.
                 previous = await self._find_newest(reads_content=True)
                 # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
@@ -130,7 +132,7 @@ class BackupWriter:
                 previous = known or await self._find_newest(reads_content=False)
                 # A backup that this call has waited for covers the time, and may have begun a chain after it.
                 if previous is None or not time <= previous.taken_at <= read_wall_ms():
-                    await self._write(previous, None, time)
+                    await self._write(previous, None, time, is_urgent=is_urgent)
 
     @contextmanager
     def _explaining_errors(self) -> Iterator[None]:
@@ -154,27 +156,31 @@ class BackupWriter:
             await self._transfer(FindNewest(reads_content), folder)
             return Manifest.read(folder) if (folder / MANIFEST).exists() else None
 
-    async def _write(self, previous: Manifest | None, number: int | None, time: int | None = None) -> None:
-        node = self._node
+    async def _write(
+        self, previous: Manifest | None, number: int | None, time: int | None = None, *, is_urgent: bool = False
+    ) -> None:
+        node, views = self._node, self._view.views
         # The records are copied, and then packed.
         if node.capacity.disk.free_bytes < 1.5 * sum(it.log.size for it in node.replicas.values()) + FULL_BYTES:
             previous = None
         if previous is not None and not await self._can_continue(previous):
             logger.warning("archive_not_continued reason=the log was truncated or replaced since")
             previous = None
-        if previous is not None and not _is_outgrown(previous, time or read_wall_ms()):
+        if previous is not None and not _is_outgrown(previous, time or read_wall_ms(), views.find_generation()):
             changes = await self._read_changes(previous.archive, number)
             cut = await self._cut_now(changes) if time is None else _Cut(time, await node.find_each_end(), changes)
             # Without a hold on the log, it may be truncated meanwhile.
             with suppress(LogDamaged):
                 return await self._continue_chain(previous, cut, number)
             previous = None
+        if not is_urgent:
+            await views.wait_until_whole()
         return await self._begin_chain(previous, number)
 
     async def _read_changes(self, chain: Chain | None, number: int | None) -> Changes:
         """Call this before the logs are cut, so that no source's offsets are ahead of its messages."""
         try:
-            return await self._documents.read_changes(*(chain.documents if chain and chain.documents else ("", 0)))
+            return await self._view.read_changes(chain)
         except RequestFailed:
             # The log must not wait for them, and the next restore point has them.
             if number is None:
@@ -197,7 +203,7 @@ class BackupWriter:
         return None not in checksums and checksums == previous.archive.checksums
 
     async def _begin_chain(self, previous: Manifest | None, number: int | None) -> None:
-        with self._scratch_folder() as folder:
+        with ExitStack() as stack, self._scratch_folder() as folder:
             # New ones come from memory, so no damage of older files gets into a backup.
             starts = await self._node.take_snapshots()
             for partition, position in starts.items():
@@ -205,10 +211,12 @@ class BackupWriter:
             snapshot_size = sum(file.stat().st_size for file in folder.iterdir())
             if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
                 raise TransferFailed(Reason.DISK_FULL)
-            # Only after all snapshots, so that none of them is later than this moment.
+            chain = Chain("", 0, snapshot_size, [])
+            await self._view.begin(chain, starts, folder, stack)
+            # Only after the snapshots and the checkpoint, so that none of them is later than this moment.
             cut = await self._cut_now(await self._read_changes(None, number))
             name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
-            chain = Chain(name, cut.time, snapshot_size, list(cut.ends.values()))
+            chain.chain, chain.since, chain.first_ends = name, cut.time, list(cut.ends.values())
             contents = [PartitionContent(position, position) for position in starts.values()]
             manifest = await self._export(Manifest.begin(chain, contents), cut, folder)
             if previous is not None and self._writes_points and previous.taken_at < cut.time:
@@ -227,15 +235,13 @@ class BackupWriter:
         assert previous.archive is not None
         contents, checksums = [], []
         for partition, content in previous.partitions.items():
-            log, position = self._node.replicas[partition].log, content.position
-            with (folder / file_names(partition)[1]).open("wb") as file:
-                async for record in log.read(position, cut.ends[partition]):
-                    position += 1
-                    file.write(frames.wrap(position, record))
+            log, position = self._node.replicas[partition].log, max(content.position, cut.ends[partition])
+            await export_log(log, content.position, position, folder / file_names(partition)[1])
             contents.append(PartitionContent(content.snapshot_position, position))
             checksums.append(await _read_checksum(log, position))
         chain = structs.replace(previous.archive, checksums=checksums)
         write_changes(cut.changes, chain, folder)
+        await self._view.export_events(chain, folder)
         manifest = Manifest.begin(chain, contents)
         manifest.taken_at = cut.time
         since = max(previous.taken_at, previous.archive.since)
@@ -247,6 +253,7 @@ class BackupWriter:
         await self._transfer(Append(number, self._writes_points), folder)
         self._last_written = Manifest.read(folder)
         self._counts = [counts for counts in self._counts if counts.at > manifest.taken_at]
+        self._view.record_archived(manifest.archive)
         for partition, position in manifest.ends.items():
             self._node.replicas[partition].snapshotting.record_archived(position)
 
@@ -264,10 +271,13 @@ class BackupWriter:
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def _is_outgrown(manifest: Manifest, now: int) -> bool:
+def _is_outgrown(manifest: Manifest, now: int, generation: int) -> bool:
     chain = manifest.archive
     assert chain is not None
-    has_too_much_log = chain.size - chain.snapshot_size >= max(chain.snapshot_size, MIN_CHAIN_LOG_BYTES)
+    if generation not in (0, chain.generation):
+        return True
+    worth = max(chain.snapshot_size + chain.checkpoint_size // _CHECKPOINT_BYTES_PER_LOG_BYTE, MIN_CHAIN_LOG_BYTES)
+    has_too_much_log = chain.size - chain.snapshot_size - chain.checkpoint_size >= worth
     # A manifest names one release, which must be able to read the whole chain.
     is_of_other_release = manifest.release != __version__
     # A clock that has jumped back ends a chain too.

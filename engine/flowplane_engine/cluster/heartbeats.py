@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.contract.protocol import Tracing
+from flowplane_engine.contract.roles import ViewReport
 
 TICK_SECONDS: Final = 0.25
 # A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a
@@ -51,8 +52,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
         is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
         max_format: the highest data format that it reads.
         wall_ms: the time of its system clock.
-        has_view: it runs the cluster's view.
-        tracing: how it traces instances. The others follow the view's node.
+        has_view: it takes requests for the view.
+        tracing: how it traces instances. The others follow the active view's node.
     """
 
     node_id: int
@@ -69,6 +70,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     has_view: bool = False
     tracing: Tracing | None = None
     shortage: str = ""
+    view: ViewReport | None = None
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

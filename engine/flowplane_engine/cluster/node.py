@@ -21,15 +21,17 @@ from flowplane_engine.cluster.log_server import ClusterLogServer
 from flowplane_engine.cluster.replica import ClusterReplica
 from flowplane_engine.cluster.salvage import salvage_logs
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
+from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, ViewReport
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.rpc.http import HttpResponse
-from flowplane_engine.storage.layout import FORMAT, VIEW_NODE
+from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
 from flowplane_engine.support.exit_codes import Problem
 from flowplane_engine.support.tasks import cancel_all
+from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -75,6 +77,7 @@ class ClusterNode(Node):
         self._pauses_appends = False
         self._token = secrets.token_hex(8)
         self._peers = Peers()
+        self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}
         self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
         self._copies = SnapshotCopies(replicas, self._peers, self._calls)
@@ -140,9 +143,18 @@ class ClusterNode(Node):
         """See `Node`."""
         return await self._connection.connect()
 
-    async def call_view_node(self, content: bytes, seconds: float) -> bytes:
+    def list_peer_views(self) -> dict[int, ViewReport | None]:
         """See `Node`."""
-        peer = self._peers.alive.get(VIEW_NODE)
+        return {node_id: peer.view for node_id, peer in self._peers.alive.items()}
+
+    def list_missing_nodes(self) -> dict[int, int]:
+        """See `Node`. Only the log servers are fixed. Another node counts for a day, unless it was stopped."""
+        missing = self._missing_since.items() if self._is_settled else ()
+        return {it: since for it, since in missing if it < self.layout.replicas or read_wall_ms() - since < DAY}
+
+    async def call_view(self, node_id: int, content: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        peer = self._peers.alive.get(node_id)
         if peer is None or not peer.has_view:
             raise NotLeader
         return await self._calls.request(peer.token, _VIEW_TOPIC, content, seconds)
@@ -249,6 +261,7 @@ class ClusterNode(Node):
             has_view=self.serve_view is not None,
             tracing=self.tracing.current,
             shortage=self.capacity.shortage or "",
+            view=self.view_report,
         )
 
     async def _tick(self) -> None:
@@ -258,6 +271,8 @@ class ClusterNode(Node):
             for peer in self._peers.tick():
                 logger.info("node_gone node=%d", peer.node_id)
                 self._calls.give_up_on(peer.token)
+                if peer.node_id < self.layout.replicas or not peer.is_leaving:
+                    self._missing_since[peer.node_id] = read_wall_ms()
             if self._server is not None:
                 self._server.watch_disk(is_full=self.capacity.shortage is Shortage.DISK_FULL)
             await self._send_heartbeat()
@@ -277,7 +292,8 @@ class ClusterNode(Node):
         if heartbeat.node_id == self.layout.node_id:
             return
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
-        if heartbeat.node_id == VIEW_NODE:
+        self._missing_since.pop(heartbeat.node_id, None)
+        if heartbeat.view.is_active if heartbeat.view else heartbeat.node_id == EARLIER_VIEW_NODE:
             self.tracing.follow(heartbeat.tracing)
         previous = self._peers.hear(heartbeat)
         if previous is None or previous.token != heartbeat.token:

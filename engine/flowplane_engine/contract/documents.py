@@ -12,6 +12,8 @@ if TYPE_CHECKING:
 
 # The documents that say how far a source has read.
 OFFSETS: Final = "offsets"
+# The document with a cluster's `Lease`. It is not sealed, so that nodes with different keys agree on it.
+LEASE: Final = "lease"
 
 
 class Document(msgspec.Struct):
@@ -23,6 +25,13 @@ class Document(msgspec.Struct):
     has_old_key: bool = False
 
 
+class Lease(msgspec.Struct):
+    """Names the one view that may write. It also says that the bucket has all documents of this generation."""
+
+    generation: int
+    holder: str
+
+
 class Replica(msgspec.Struct):
     """What the log servers have: the bucket's id, which is "" without one, its last revision, and documents."""
 
@@ -30,11 +39,21 @@ class Replica(msgspec.Struct):
     revision: int = 0
     documents: list[Document] = []
 
+    @property
+    def lease(self) -> Lease | None:
+        """The lease, if it is among the documents."""
+        contents = [it.content for it in self.documents if it.name == LEASE and it.content]
+        return msgspec.msgpack.decode(contents[-1], type=Lease) if contents else None
+
 
 class ReadDocuments(msgspec.Struct, tag=True):
-    """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed."""
+    """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed.
+
+    The reply leaves out the documents up to `after`, unless that names another bucket.
+    """
 
     creates: bool = False
+    after: Mark | None = None
 
 
 class WriteDocuments(msgspec.Struct, tag=True):

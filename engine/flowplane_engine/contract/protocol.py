@@ -9,12 +9,15 @@ from typing import Final, TypeAlias
 import msgspec
 
 from flowplane_engine.contract.documents import Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.contract.events import Appended, AppendEvents
+from flowplane_engine.contract.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
 from flowplane_engine.log.client import LogAccess
+from flowplane_engine.log.heads import Head
 
 MODULE: Final = "flowplane_engine.view"
 # In the node's data folder.
 FOLDER: Final = "view"
-EVENTS_FILE: Final = "events/events.db"
+EVENTS_FILE: Final = ORIGINALS[EVENTS_COPY]
 MODELS_FOLDER: Final = "monitor-models"
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
@@ -44,8 +47,9 @@ class ViewSettings(msgspec.Struct, frozen=True):
         max_bytes: history is deleted early to keep the view's file and that of events below this together.
         alert_delay_seconds: how long a stall lasts before its alert opens.
         networks: those that webhooks and exports may reach besides public ones.
-        timeline, backup: where the node's data comes from.
+        timeline, origin: where the node's data comes from.
         cluster: tells this cluster from others at the destination of an export.
+        generation: that of the node's files (`contract.roles`); 0 on a single node.
     """
 
     data: str
@@ -53,8 +57,9 @@ class ViewSettings(msgspec.Struct, frozen=True):
     alert_delay_seconds: int = 60
     networks: tuple[str, ...] = ()
     timeline: int = 0
-    backup: str = ""
     cluster: str = ""
+    generation: int = 0
+    origin: str = ""
 
     @property
     def max_lag_ms(self) -> int:
@@ -114,6 +119,9 @@ class Progress(msgspec.Struct, tag=True):
         shortages: the nodes that have each shortage now. `use` is there with any.
         paused: the ids of the processes that a person has paused.
         stopped: the process id of each instance that is stopped at a budget, by its key.
+        events: the event log; None until the node has asked for it.
+        is_active: the view is no standby.
+        missing_nodes: since when each node that should run has been silent.
     """
 
     now: int
@@ -125,6 +133,9 @@ class Progress(msgspec.Struct, tag=True):
     use: ResourceUse | None = None
     paused: tuple[str, ...] = ()
     stopped: dict[int, str] = {}
+    events: Head | None = Head()
+    is_active: bool = True
+    missing_nodes: dict[int, int] = {}
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -141,6 +152,8 @@ class Stored(msgspec.Struct):
         attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
         tracing: None without an export of traces.
         is_replicated: the log servers have the settings that the view began with.
+        event_position: the last record of the event log that is on this view's disk.
+        needs_copy: this standby lacks records that the logs no longer have.
     """
 
     state: str = "starting"
@@ -148,6 +161,8 @@ class Stored(msgspec.Struct):
     attention: int | None = None
     tracing: Tracing | None = None
     is_replicated: bool = False
+    event_position: int = 0
+    needs_copy: bool = False
 
 
 class Presence(msgspec.Struct, tag="Sightings"):
@@ -210,12 +225,11 @@ class Response(msgspec.Struct):
 
 
 encode = msgspec.msgpack.Encoder().encode
-_requests: msgspec.msgpack.Decoder[Progress | Presence | ClientRequest] = msgspec.msgpack.Decoder(
-    Progress | Presence | ClientRequest
-)
+NodeRequest: TypeAlias = Progress | Presence | ClientRequest | Appended | ReadCheckpoint
+_requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments
+ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

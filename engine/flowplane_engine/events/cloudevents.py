@@ -35,7 +35,7 @@ _decode = msgspec.json.Decoder().decode
 _split_batch = msgspec.json.Decoder(list[msgspec.Raw]).decode
 
 
-class Event(msgspec.Struct, frozen=True, gc=False):
+class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A valid event. `time` is in ms, and its arrival if it names none. `content` is all of it as structured JSON."""
 
     source: str

@@ -1,4 +1,4 @@
-"""The SQLite file of outside events. Nothing could rebuild it, so it is synced at each commit and never dropped."""
+"""The SQLite file of outside events. The event log has only the newest ones, so the file is never dropped."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
 PRAGMA wal_autocheckpoint = 8000;
 PRAGMA journal_size_limit = 8388608;
-PRAGMA synchronous = FULL;
+PRAGMA synchronous = NORMAL;
 PRAGMA cache_size = -16000;
 PRAGMA temp_store = MEMORY;
 PRAGMA secure_delete = FAST;
@@ -36,6 +36,11 @@ CREATE TABLE IF NOT EXISTS event_types (source TEXT, type TEXT, count INT, last_
     WITHOUT ROWID;
 PRAGMA user_version = {FORMAT};
 COMMIT;
+"""
+# The last stored record of each event log, and the new events that each Kafka source has not counted yet.
+_ADDED_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS event_logs (id TEXT PRIMARY KEY, position INT, checksum INT) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS uncounted_events (reader TEXT PRIMARY KEY, count INT) WITHOUT ROWID;
 """
 
 
@@ -57,7 +62,7 @@ def open_events(data: Path) -> sqlite3.Connection:
         (found,) = database.execute("PRAGMA user_version").fetchone()
         if found > FORMAT:
             raise LaterFormat
-        database.executescript(_SETTINGS if found == FORMAT else _SETTINGS + _TABLES)
+        database.executescript(_SETTINGS + ("" if found == FORMAT else _TABLES) + _ADDED_TABLES)
     except BaseException:
         database.close()
         raise

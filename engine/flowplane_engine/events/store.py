@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.contract.protocol import EVENTS_FILE
 from flowplane_engine.events.file import LaterFormat, open_events
 from flowplane_engine.projection.database import measure_bytes
-from flowplane_engine.projection.follower import MIN_SPARE_BYTES
+from flowplane_engine.projection.gaps import add_gap
 from flowplane_engine.stalls.stall import Reason, Stall
+from flowplane_engine.support.files import sync
 
 if TYPE_CHECKING:
     import sqlite3
@@ -19,8 +22,6 @@ if TYPE_CHECKING:
     from flowplane_engine.events.cloudevents import Event
     from flowplane_engine.projection.follower import Follower
 
-# Events stop before the view has to drop its instances, and long before the engine lacks space.
-_MIN_SPARE_BYTES: Final = 2 * MIN_SPARE_BYTES
 _ADD: Final = (
     "INSERT OR IGNORE INTO events (source, id, type, subject, time, received_at, content) VALUES (?, ?, ?, ?, ?, ?, ?)"
 )
@@ -44,6 +45,7 @@ class EventStore:
         self._data = Path(settings.data)
         self._database: sqlite3.Connection | None = None
         self._is_of_later_release = False
+        self._synced_changes = -1
         if (self._data / EVENTS_FILE).exists():
             try:
                 self._database = open_events(self._data)
@@ -77,7 +79,7 @@ class EventStore:
     @property
     def has_room(self) -> bool:
         """Whether the disk has space for more. Whoever writes to the file asks this first."""
-        return self._follower.progress.spare_bytes >= _MIN_SPARE_BYTES
+        return self._follower.progress.spare_bytes >= SPARE_BYTES_FOR_EVENTS
 
     @property
     def last_number(self) -> int:
@@ -91,8 +93,21 @@ class EventStore:
         if not self._is_of_later_release:
             return []
         summary, advice = "The file events.db is from a later release", "Upgrade the cluster again."
-        explanation = "It is kept, but the cluster takes no outside events, and its monitors and Kafka sources rest."
+        explanation = "It is kept, but new events wait in the log, and monitors and Kafka sources rest."
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
+
+    def note_gap(self, history: sqlite3.Connection, until: int) -> None:
+        """Store that events are missing between the newest one and this time, if that is later."""
+        newest = self.database.execute("SELECT received_at FROM events ORDER BY number DESC LIMIT 1").fetchone() or (0,)
+        if newest[0] < until:
+            add_gap(history, "events", newest[0], until)
+
+    def sync(self) -> None:
+        """Put what is stored on the disk. A commit does not wait for that, because the event log has its events."""
+        if self._database is not None and self._synced_changes != self._database.total_changes:
+            with suppress(FileNotFoundError):
+                sync(f"{self._data / EVENTS_FILE}-wal")
+            self._synced_changes = self._database.total_changes
 
     def add(self, events: Iterable[Event], received_at: int = 0) -> int:
         """Store events in the caller's transaction, and return how many of them are new by source and id.

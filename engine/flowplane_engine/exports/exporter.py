@@ -7,12 +7,14 @@ import logging
 import math
 import sqlite3
 import time
+from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from flowplane_engine.exports import schemas
+from flowplane_engine.feeds.journal import COPIED, Position
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.rules import EXPORT_BACKOFF
 from flowplane_engine.stalls.stall import Reason, Stall
@@ -35,7 +37,8 @@ _CLEAN_UP_SECONDS: Final = 900.0
 _UNWATCHED_SECONDS: Final = 10.0
 _CURRENT_MS: Final = 10 * SECOND
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
-_UNSENT: Final = "The export was behind when this cluster was copied, restored or lost a disk. Records may be missing."
+# The members of a position that mean the same in each view.
+_SHARED: Final = ("sent_count", "rejected_count", "failing_since", "error", "error_at", "rejecting_since", "sent_until")
 _HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
 
 
@@ -51,6 +54,15 @@ class ExportState(StrEnum):
     WAITING = "waiting"
 
 
+class _Replicated(msgspec.Struct):
+    """An export's position as a document. `sent` has each log's last record that the destination has, if known."""
+
+    members: dict[str, Any]
+    sent: list[int]
+    is_copying: bool
+    lost_count: int
+
+
 class Exporter:
     """Stores its position only after the destination has confirmed a page."""
 
@@ -58,12 +70,13 @@ class Exporter:
         self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Dependencies
     ) -> None:
         self.export = export
-        self._journal = journal
+        self.journal = journal
         self._feed = feed
         self._follower = view.follower
         self._max_lag_ms = view.settings.max_lag_ms
         self.destination = destination
         self._position = journal.read_position(export.id)
+        self._sent: list[int] = []
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
 
@@ -73,10 +86,10 @@ class Exporter:
         return {
             "state": self._find_state(lag_ms),
             "lag_ms": lag_ms,
-            "pending_count": self._journal.count_pending(position),
+            "pending_count": self.journal.count_pending(position),
             "sent_count": position.sent_count,
             "rejected_count": position.rejected_count,
-            "lost_count": self._journal.count_lost(self.export.id),
+            "lost_count": self.journal.count_lost(self.export.id),
             "error": position.error,
             "error_at": to_datetime(position.error_at) if position.error_at else None,
         }
@@ -98,24 +111,41 @@ class Exporter:
 
     def dump_position(self) -> bytes:
         """Return what holds of the position for another file too, or nothing before the export has begun."""
-        position = self._position
-        if not (position.sent_count or position.rejected_count or position.error):
+        members = {name: getattr(self._position, name) for name in _SHARED}
+        if not any(members.values()):
             return b""
-        is_behind = position.is_copying or self._journal.find_oldest(position) is not None
-        return msgspec.msgpack.encode((position.sent_count, position.rejected_count, is_behind))
+        lost_count = self.journal.count_lost(self.export.id)
+        return msgspec.msgpack.encode(_Replicated(members, self._sent, self._position.is_copying, lost_count))
 
     def load_position(self, content: bytes) -> None:
-        """Continue the counts in a new file. The export sends all that this has, with the same ids."""
-        position = self._position
-        position.sent_count, position.rejected_count, was_behind = msgspec.msgpack.decode(content)
-        self._journal.store_position(self.export.id, position)
-        if was_behind:
-            self._note_error(_UNSENT)
+        """Continue where another view has got to. What lies between two milestones is sent again, with the same ids."""
+        other = msgspec.msgpack.decode(content, type=_Replicated)
+        position = self._position = replace(self._position, **{it: other.members[it] for it in _SHARED})
+        self._sent = other.sent
+        if other.is_copying or position.is_copying:
+            position.source = position.row = 0
+        position.copies_from = position.sent_until
+        self.journal.store_position(self.export.id, position)
+        self.journal.store_lost(self.export.id, other.lost_count)
+        self.follow_active()
+
+    def follow_active(self) -> None:
+        """As a standby, skip the entries that the active view has sent."""
+        if reached := self.journal.milestones.find_before(self._sent):
+            self._move(replace(self._position, change=max(self._position.change, reached.number), source=COPIED, row=0))
+
+    def note_progress(self) -> None:
+        """Find out up to which positions of the logs the destination has everything."""
+        if self._position.is_copying:
+            self._sent = []
+        elif reached := self.journal.milestones.find_sent(self._position.change):
+            self._sent = reached.positions
+            self._move(replace(self._position, sent_until=msgspec.json.encode(reached.times).decode()))
 
     def copy_again(self) -> None:
         """Send all that the view has once more."""
-        self._position.source = self._position.row = 0
-        self._journal.store_position(self.export.id, self._position)
+        self._sent = []
+        self._move(replace(self._position, source=0, row=0, sent_until=None, copies_from=None))
 
     async def run(self) -> None:
         """Run until this is cancelled."""
@@ -139,7 +169,7 @@ class Exporter:
         pauses = EXPORT_BACKOFF.pauses()
         while True:
             try:
-                has_more = self._follower.is_complete and self._journal.is_current and await self.work()
+                has_more = self._follower.is_complete and self.journal.is_current and await self.work()
             except RemoteFailed:
                 await asyncio.sleep(next(pauses))
             else:
@@ -167,7 +197,7 @@ class Exporter:
     async def _prepare(self) -> None:
         position, now = self._position, time.monotonic()
         should_clean = now - self._cleaned_at > _CLEAN_UP_SECONDS
-        is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self._journal.find_oldest(position)
+        is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self.journal.find_oldest(position)
         if position.failing_since or should_clean or is_unwatched:
             if await self.destination.prepare():
                 self.copy_again()
@@ -177,7 +207,7 @@ class Exporter:
 
     async def _send_page(self) -> None:
         # After a rebuild, which may have begun while the destination got ready, the entries would point at other rows.
-        if not self._journal.is_current:
+        if not self.journal.is_current:
             return
         page = self._feed.read(self._position)
         rejected = 0
@@ -187,10 +217,8 @@ class Exporter:
             page.position.rejecting_since = None if has_arrived else page.position.rejecting_since or read_wall_ms()
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
-        page.position.failing_since = None
-        if page.position != self._position:
-            self._position = page.position
-            self._journal.store_position(self.export.id, self._position)
+        page.position.failing_since, page.position.sent_until = None, self._position.sent_until
+        self._move(page.position)
         if rejected:
             self._note_error(self.destination.rejection)
 
@@ -206,6 +234,11 @@ class Exporter:
             self._cleaning = None
             self._note_error(f"Old records were not deleted. {error}")
 
+    def _move(self, position: Position) -> None:
+        if position != self._position:
+            self._position = position
+            self.journal.store_position(self.export.id, position)
+
     def _note_failure(self, sentence: str) -> None:
         if self._position.failing_since is None:
             logger.warning("export_failed export=%s", self.export.id)
@@ -214,11 +247,11 @@ class Exporter:
 
     def _note_error(self, sentence: str) -> None:
         self._position.error, self._position.error_at = sentence, read_wall_ms()
-        self._journal.store_position(self.export.id, self._position)
+        self.journal.store_position(self.export.id, self._position)
 
     def _measure_lag(self) -> int:
         now = read_wall_ms()
-        return now - min(now, self._journal.find_oldest(self._position) or now, self._position.failing_since or now)
+        return now - min(now, self.journal.find_oldest(self._position) or now, self._position.failing_since or now)
 
     def _find_state(self, lag_ms: int) -> ExportState:
         if self.export.is_paused:

@@ -35,11 +35,17 @@ class Exports:
     ) -> None:
         self.exporters: dict[str, Exporter] = {}
         self._view = Dependencies(database, follower, settings)
-        self._stored = store.open(Section.EXPORTS, EXPORTS)
+        self._store = store
+        self._is_sending = False
         self._journals: dict[type[Journal], Journal] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._has_any = asyncio.Event()
-        if self._stored:
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the stored exports."""
+        self._stored = self._store.open(Section.EXPORTS, EXPORTS)
+        if self._stored or self.exporters:
             self._open(sorted(self._stored.values(), key=lambda export: export.created_at))
 
     def list_all(self) -> list[Export]:
@@ -69,13 +75,26 @@ class Exports:
         """Return a stall for each export that lags."""
         return [stall for exporter in self.exporters.values() if (stall := exporter.find_lag())]
 
+    def begin_sending(self) -> None:
+        """Stop being a standby."""
+        self._is_sending = True
+
+    def note_progress(self) -> None:
+        """Add a milestone to each journal, and relate each export's position to the logs."""
+        if self._view.follower.is_complete:
+            for journal in {exporter.journal for exporter in self.exporters.values()}:
+                journal.milestones.add(self._view.follower.positions)
+            for exporter in self.exporters.values():
+                (exporter.note_progress if self._is_sending else exporter.follow_active)()
+
     async def run(self) -> None:
-        """Run until this is cancelled."""
+        """Keep the journals until this is cancelled."""
         try:
             while await self._has_any.wait():
                 if not all(journal.is_current for journal in self._journals.values()):
                     self._open(self.list_all())
-                active = [it for it in self.exporters.values() if not it.export.is_paused]
+                self.note_progress()
+                active = [it for it in self.exporters.values() if self._is_sending and not it.export.is_paused]
                 self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in active]
                 for task in self._tasks:
                     if task.done():

@@ -10,6 +10,10 @@ from abc import ABC, abstractmethod
 from dataclasses import MISSING, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeVar
 
+import msgspec
+
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.feeds.milestones import Milestones
 from flowplane_engine.projection.database import count_rebuilds, transaction
 
 if TYPE_CHECKING:
@@ -28,9 +32,8 @@ CREATE TABLE IF NOT EXISTS {positions} (id TEXT PRIMARY KEY, change INT DEFAULT 
     row INT DEFAULT 0, sent_count INT DEFAULT 0, rejected_count INT DEFAULT 0, failing_since INT, error TEXT,
     error_at INT, lost_count INT DEFAULT 0);
 """
-# The table of an existing file lacks this column, and a release without it ignores it.
-_HAS_COLUMN: Final = "SELECT 1 FROM pragma_table_info(?) WHERE name = 'rejecting_since'"
-_ADD_COLUMN: Final = "ALTER TABLE {positions} ADD rejecting_since INT"
+# The table of an existing file lacks these columns, and a release without them ignores them.
+_ADDED_COLUMNS: Final = {"rejecting_since": "INT", "sent_until": "TEXT", "copies_from": "TEXT"}
 _MARK: Final = "(SELECT '{build} ' || coalesce(sum(position), 0) FROM partitions)"
 
 
@@ -53,6 +56,8 @@ class Position:
         change: the last entry of the journal that the destination has.
         source, row: the last row that it has of those that the view had before the journal began.
         rejecting_since: when the destination began to reject every record.
+        sent_until: for each partition the engine's time before which it has everything, as a JSON list.
+        copies_from: such times, before which it needs no copy of what has ended.
         begun, offset: the parts of the next row, and how many of them it has. A restart forgets both.
     """
 
@@ -65,6 +70,8 @@ class Position:
     error: str | None
     error_at: int | None
     rejecting_since: int | None
+    sent_until: str | None
+    copies_from: str | None
     begun: Sequence[Any] = ()
     offset: int = 0
 
@@ -72,6 +79,12 @@ class Position:
     def is_copying(self) -> bool:
         """Whether some of the earlier rows are still to be sent."""
         return self.source < COPIED
+
+    def needs_copy(self, instance: int, ended_at: int | None) -> bool:
+        """Return whether the destination may lack an instance, or a part of it, that has ended at this time."""
+        if ended_at is None or not self.copies_from:
+            return True
+        return ended_at >= int(msgspec.json.decode(self.copies_from)[(instance >> PARTITION_SHIFT) - 1])
 
 
 _COLUMNS: Final = [field.name for field in fields(Position) if field.default is MISSING]
@@ -94,6 +107,7 @@ class Journal(ABC):
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self.database = database
+        self.milestones = Milestones(database, self.entries)
         self._build = -1
 
     @property
@@ -104,12 +118,15 @@ class Journal(ABC):
     def serve(self, exports: Sequence[Subscriber], *, keeps_others: bool = False) -> None:
         """Note changes for these exports, if any. `keeps_others` is for the positions of unreadable ones."""
         database, ids = self.database, [export.id for export in exports]
+        if not ids or not self.is_current:
+            self.milestones.clear()
         self._build = count_rebuilds(database)
         mark = _MARK.format(build=self._build)
         database.executescript(self.schema + _TABLES.format(entries=self.entries, positions=self.positions))
         with transaction(database):
-            if not database.execute(_HAS_COLUMN, (self.positions,)).fetchone():
-                database.execute(_ADD_COLUMN.format(positions=self.positions))
+            present = {name for (name,) in database.execute("SELECT name FROM pragma_table_info(?)", (self.positions,))}
+            for name in sorted(_ADDED_COLUMNS.keys() - present):
+                database.execute(f"ALTER TABLE {self.positions} ADD {name} {_ADDED_COLUMNS[name]}")
             if not keeps_others:
                 database.execute(f"DELETE FROM {self.positions} WHERE id NOT IN ({', '.join('?' * len(ids))})", ids)
             database.executemany(f"INSERT OR IGNORE INTO {self.positions} (id) VALUES (?)", zip(ids))
@@ -145,6 +162,10 @@ class Journal(ABC):
         """Return how many instances the view has deleted before their end was sent."""
         query = f"SELECT lost_count FROM {self.positions} WHERE id = ?"
         return int(self.database.execute(query, (export_id,)).fetchone()[0])
+
+    def store_lost(self, export_id: str, count: int) -> None:
+        """Take over the count of another view."""
+        self.database.execute(f"UPDATE {self.positions} SET lost_count = ? WHERE id = ?", (count, export_id))
 
     @abstractmethod
     def _list_triggers(self, exports: Sequence[Subscriber]) -> list[tuple[str, str]]:
@@ -182,3 +203,11 @@ class Feed(ABC, Generic[_Record]):
     @abstractmethod
     def read(self, position: Position) -> Page[_Record]:
         """Return the next page. It may advance the position without having a record."""
+
+
+def skip_sent_history(database: sqlite3.Connection) -> None:
+    """Keep exports from copying what they have sent. After a restore it would get other ids, and count twice."""
+    query = "SELECT m.name FROM sqlite_master m, pragma_table_info(m.name) c WHERE c.name = 'copies_from'"
+    for (table,) in database.execute(query).fetchall():
+        # The queue of spans is part of the history, so its numbers have gone back.
+        database.execute(f"UPDATE {table} SET copies_from = sent_until, change = 0")

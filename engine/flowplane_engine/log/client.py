@@ -168,12 +168,16 @@ class LogClient:
         return response
 
     async def read(self, stream: str, position: int, limit: int, max_bytes: int) -> list[bytes]:
-        """Return the next records of a stream from a position on.
+        """Return the next records of a stream from a position on. Raises as `read_numbered`."""
+        return [record for _, record in await self.read_numbered(stream, position, limit, max_bytes)]
+
+    async def read_numbered(self, stream: str, position: int, limit: int, max_bytes: int) -> list[tuple[int, bytes]]:
+        """Return the next records that a stream has from a position on, each with its position.
 
         Raises:
             RequestFailed: the server does not respond, or cannot read.
         """
-        records: list[bytes] = []
+        records: list[tuple[int, bytes]] = []
         status = ""
 
         def receive(message: Msg) -> bool:
@@ -182,7 +186,7 @@ class LogClient:
             if "Status" in headers:
                 status = headers["Status"]
                 return True
-            records.append(message.data)
+            records.append((int(headers["Nats-Sequence"]), message.data))
             return False
 
         request = {"seq": position, "batch": limit, "max_bytes": max_bytes}

@@ -43,15 +43,24 @@ def checksum_of(frame: bytes) -> int:
 
 def read_file(path: Path, after: int, through: int) -> Iterator[bytes]:
     """Yield the records of a file that has exactly these, one frame after the other. Raises `LogDamaged` otherwise."""
-    with path.open("rb") as file:
-        for position in range(after + 1, through + 1):
-            header = file.read(_HEADER.size)
-            found = unwrap(header + file.read(_HEADER.unpack(header)[2])) if len(header) == _HEADER.size else None
-            if found is None or found[0] != position:
-                raise LogDamaged(f"record {position} is missing")
-            yield found[1]
-        if file.read(1):
+    for position, record in read_all(path):
+        if position != (after := after + 1):
+            raise LogDamaged(f"record {after} is missing")
+        if position > through:
             raise LogDamaged(f"more than {through} records")
+        yield record
+    if after < through:
+        raise LogDamaged(f"record {after + 1} is missing")
+
+
+def read_all(path: Path) -> Iterator[tuple[int, bytes]]:
+    """Yield position and record of each frame in a file. Raises `LogDamaged`."""
+    with path.open("rb") as file:
+        while header := file.read(_HEADER.size):
+            found = unwrap(header + file.read(_HEADER.unpack(header)[2])) if len(header) == _HEADER.size else None
+            if found is None:
+                raise LogDamaged("a record is not whole")
+            yield found
 
 
 def find_records(folder: Path, stream: str) -> dict[int, bytes]:

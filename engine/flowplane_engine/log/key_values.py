@@ -6,14 +6,11 @@ last revision, so a delayed one cannot replace a later value.
 
 from __future__ import annotations
 
-import secrets
 from base64 import b64decode
-from datetime import datetime
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.log.client import RequestFailed
-from flowplane_engine.log.stream import STREAM_NOT_FOUND
-from flowplane_engine.support.times import to_ms
+from flowplane_engine.log.heads import Head, create_stream, read_head, read_time
 
 if TYPE_CHECKING:
     from flowplane_engine.log.client import LogClient
@@ -21,14 +18,6 @@ if TYPE_CHECKING:
 _NO_MESSAGE: Final = 10037
 # A deletion must outlast a chain of backups, which reads only what has changed.
 _DELETION: Final = {"KV-Operation": "DEL", "Nats-TTL": f"{35 * 24}h"}
-
-
-class Head(NamedTuple):
-    """A bucket's random id, and the revision and time of its last change. The id is "" without a bucket."""
-
-    id: str = ""
-    revision: int = 0
-    time: int = 0
 
 
 class Entry(NamedTuple):
@@ -50,34 +39,12 @@ class KeyValues:
 
     async def read_head(self) -> Head:
         """Return how far the bucket goes."""
-        try:
-            stream = await self._client.request(f"$JS.API.STREAM.INFO.{self._stream}", b"")
-        except RequestFailed as error:
-            if error.code == STREAM_NOT_FOUND:
-                return Head()
-            raise
-        config, state = stream["config"], stream["state"]
-        # Without a leader, any server may answer, from a replica that lags.
-        if config["num_replicas"] > 1 and not stream.get("cluster", {}).get("leader"):
-            raise RequestFailed("no leader")
-        return Head(config["description"], state["last_seq"], _read_time(state["last_ts"]) if state["last_seq"] else 0)
+        return await read_head(self._client, self._stream)
 
     async def create(self, replicas: int) -> Head:
         """Create the bucket. It must not exist."""
-        head = Head(secrets.token_hex(8))
-        configuration = {
-            "name": self._stream,
-            "description": head.id,
-            "subjects": [f"{self._prefix}>"],
-            "storage": "file",
-            "num_replicas": replicas,
-            "max_msgs_per_subject": 1,
-            "discard": "new",
-            "deny_delete": True,
-            "allow_msg_ttl": True,
-        }
-        await self._client.request(f"$JS.API.STREAM.CREATE.{self._stream}", configuration)
-        return head
+        settings = {"subjects": [f"{self._prefix}>"], "max_msgs_per_subject": 1, "allow_msg_ttl": True}
+        return await create_stream(self._client, self._stream, replicas, **settings)
 
     async def read(self, after: int = 0) -> list[Entry]:
         """Return the entries after a revision. A key that changes meanwhile comes twice."""
@@ -91,14 +58,10 @@ class KeyValues:
                     return entries
                 raise
             key, after = bytes.fromhex(found["subject"].removeprefix(self._prefix)).decode(), found["seq"]
-            entries.append(Entry(key, b64decode(found.get("data", "")), after, _read_time(found["time"])))
+            entries.append(Entry(key, b64decode(found.get("data", "")), after, read_time(found["time"])))
 
     async def put(self, key: str, value: bytes, after: int) -> None:
         """Return once a majority has a value on disk, as the revision that follows `after`. An empty one deletes."""
         headers = {"Nats-Expected-Last-Sequence": str(after), **({} if value else _DELETION)}
         # A subject cannot hold every character.
         await self._client.request(self._prefix + key.encode().hex(), value, headers)
-
-
-def _read_time(text: str) -> int:
-    return to_ms(datetime.fromisoformat(text))

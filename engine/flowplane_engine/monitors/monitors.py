@@ -48,9 +48,16 @@ class Monitors:
         self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings))
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
-        self.definitions = store.open(Section.MONITORS, Monitor)
+        self._store = store
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the stored monitors."""
+        self.definitions, events = self._store.open(Section.MONITORS, Monitor), self._around.events
+        if self._trackers is not None:
+            self._follow(self._trackers)
         # The cases of the last monitor may not have been deleted yet.
-        if self.definitions or (events.exists and _has_positions(events.database)):
+        elif self.definitions or (events.exists and _has_positions(events.database)):
             with suppress(LaterFormat):
                 self.open()
 

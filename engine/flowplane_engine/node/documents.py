@@ -6,11 +6,12 @@ import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.contract import protocol
-from flowplane_engine.contract.documents import Document, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.contract.documents import LEASE, Document, ReadDocuments, Replica, WriteDocuments
 from flowplane_engine.log.client import RequestFailed
-from flowplane_engine.log.key_values import Entry, Head, KeyValues
+from flowplane_engine.log.key_values import Entry, KeyValues
 
 if TYPE_CHECKING:
+    from flowplane_engine.log.heads import Head
     from flowplane_engine.node.node import Node
     from flowplane_engine.support.sealing import Sealer
 
@@ -28,12 +29,11 @@ class Changes(NamedTuple):
 
 
 class DocumentStore:
-    """Any node reads the documents, and the view's node writes them. The bucket is created for the first one."""
+    """Any node reads the documents, and the active view's node writes them. The bucket is created for the first one."""
 
     def __init__(self, node: Node, sealer: Sealer) -> None:
         self._node = node
         self._sealer = sealer
-        self._was_ready = False
         self._failure = ""
 
     async def read_head(self) -> Head:
@@ -46,16 +46,16 @@ class DocumentStore:
             return Changes("", 0, [])
         # After a change of the key, a backup must not depend on what the old one has sealed.
         current = f"{head.id}-{self._sealer.key_id.hex()}"
-        after = revision if origin == current and revision <= head.revision else 0
-        entries = [self._seal_again(entry) for entry in await (await self._connect()).read(after)]
-        return Changes(current, max([head.revision, *(entry.revision for entry in entries)]), entries)
+        after = revision if origin == current and revision <= head.last else 0
+        entries = [self._seal_again(entry) for entry in await (await self._connect()).read(after) if entry.key != LEASE]
+        return Changes(current, max([head.last, *(entry.revision for entry in entries)]), entries)
 
     async def serve(self, request: ReadDocuments | WriteDocuments) -> bytes:
         """Answer the view."""
         try:
             replica = await (self._read(request) if isinstance(request, ReadDocuments) else self._write(request))
         except RequestFailed as error:
-            if self._was_ready and self._failure != str(error):
+            if self._node.is_ready and self._failure != str(error):
                 logger.warning("settings_not_replicated reason=%s", error)
             self._failure = str(error)
             return b""
@@ -66,12 +66,14 @@ class DocumentStore:
         bucket = await self._connect(writes=request.creates)
         if not (head := await bucket.read_head()).id:
             return Replica((await bucket.create(self._node.layout.replicas)).id if request.creates else "")
-        return Replica(head.id, head.revision, [open_entry(self._sealer, entry) for entry in await bucket.read()])
+        after = request.after.revision if request.after and request.after.id == head.id else 0
+        entries = await bucket.read(after) if after < head.last else []
+        return Replica(head.id, head.last, [open_entry(self._sealer, entry) for entry in entries])
 
     async def _write(self, request: WriteDocuments) -> Replica:
         bucket = await self._connect(writes=True)
         for after, (name, content) in enumerate(request.contents.items(), request.after):
-            await bucket.put(name, content and self._sealer.seal(name, content), after)
+            await bucket.put(name, self._sealer.seal(name, content) if content and name != LEASE else content, after)
         return Replica()
 
     def _seal_again(self, entry: Entry) -> Entry:
@@ -80,19 +82,11 @@ class DocumentStore:
         return entry._replace(value=self._sealer.seal(entry.key, content))
 
     async def _connect(self, *, writes: bool = False) -> KeyValues:
-        node = self._node
-        # Until a single node is ready, it may put back its log's safety copy. A cluster needs only a majority.
-        self._was_ready = node.is_ready or (self._was_ready and node.layout.is_cluster)
-        if not self._was_ready:
-            raise RequestFailed("the node is not ready")
-        # After a failed write, a log server never writes again.
-        if writes and node.capacity.disk.is_full:
-            raise RequestFailed("the disk is full")
-        return KeyValues(await node.connect_to_log(), _BUCKET)
+        return KeyValues(await self._node.connect_for_view(writes=writes), _BUCKET)
 
 
 def open_entry(sealer: Sealer, entry: Entry) -> Document:
     """Return the document in a sealed entry."""
-    if not entry.value:
-        return Document(entry.key, b"", entry.revision)
+    if not entry.value or entry.key == LEASE:
+        return Document(entry.key, entry.value, entry.revision)
     return Document(entry.key, sealer.open(entry.key, entry.value), entry.revision, not sealer.is_current(entry.value))

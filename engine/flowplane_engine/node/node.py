@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
+from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader, Unavailable
@@ -22,6 +23,7 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
+    from flowplane_engine.contract.roles import ViewReport
     from flowplane_engine.core.state import State
     from flowplane_engine.log.client import LogAccess, LogClient
     from flowplane_engine.node.capacity import Capacity
@@ -51,6 +53,7 @@ class Node(ABC):
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
+        view_report: what this node tells the others of its view; None if it runs without views.
     """
 
     def __init__(
@@ -66,7 +69,9 @@ class Node(ABC):
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.view_report: ViewReport | None = None
         self._folder = folder
+        self._was_ready = False
         self._is_stopping = False
         for replica in replicas.values():
             replica.partition.room.list_others = partial(self.list_states, replica.id)
@@ -134,8 +139,27 @@ class Node(ABC):
     async def connect_to_log(self) -> LogClient:
         """Return this node's connection to a log server. Raises `RequestFailed`."""
 
-    async def call_view_node(self, content: bytes, seconds: float) -> bytes:
-        """Have `serve_view` of the node with the view answer. Raises as `forward`."""
+    async def connect_for_view(self, *, writes: bool = False) -> LogClient:
+        """Return that connection if the view's streams may be used now. Raises `RequestFailed`."""
+        # Until a single node is ready, it may put back its log's safety copy. A cluster needs only a majority.
+        self._was_ready = self.is_ready or (self._was_ready and self.layout.is_cluster)
+        if not self._was_ready:
+            raise RequestFailed("the node is not ready")
+        # After a failed write, a log server never writes again.
+        if writes and self.capacity.disk.is_full:
+            raise RequestFailed("the disk is full")
+        return await self.connect_to_log()
+
+    def list_peer_views(self) -> dict[int, ViewReport | None]:
+        """Return the report of each other running node. One of an earlier release has none."""
+        return {}
+
+    def list_missing_nodes(self) -> dict[int, int]:
+        """Return since when each node that should run has been silent."""
+        return {}
+
+    async def call_view(self, node_id: int, content: bytes, seconds: float) -> bytes:
+        """Have `serve_view` of another node answer. Raises as `forward`."""
         raise NotLeader
 
     # For the control plane --------------------------------------------------------------------------------------------

@@ -126,7 +126,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     )
     add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
     add("memory-size", "MEGABYTES", "all of the node's processes stay within this (no limit)", type=_parse_megabytes)
-    add("view", "yes|no", "node 0 keeps a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
+    add("view", "yes|no", "keep a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
     add(
         "view-disk",
         "MEGABYTES",

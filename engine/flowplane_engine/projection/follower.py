@@ -21,6 +21,7 @@ from flowplane_engine.support.times import SECOND
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.contract.protocol import LogRange, Progress
     from flowplane_engine.log.client import LogAccess
@@ -49,11 +50,16 @@ class Follower:
     Attributes:
         progress: the node's latest report.
         as_of: the file has everything up to this time of the engine; 0 until it has caught up for the first time.
+        needs_copy: this standby lacks records that the logs no longer have.
+        others: each follows a further log as far as a report says, and returns whether it has got there.
     """
 
     def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
         self.progress = progress
         self.as_of = 0
+        self.needs_copy = False
+        self.others: list[Callable[[Progress], Awaitable[bool]]] = []
+        self._connecting = asyncio.Lock()
         self._reported_at = time.monotonic()
         self._database = database
         self._has_news = asyncio.Event()
@@ -98,6 +104,11 @@ class Follower:
             self._has_read.clear()
             await self._has_read.wait()
 
+    def may_skip(self) -> bool:
+        """Return whether to go on without records that are gone. A standby rather gets the active view's files."""
+        self.needs_copy = not self.progress.is_active
+        return self.progress.is_active
+
     def rebuild(self) -> None:
         """Forget the history, and read what the log and its snapshots still have."""
         self._should_clear, self.as_of = True, 0
@@ -119,8 +130,9 @@ class Follower:
     async def _try_to_reach(self, progress: Progress) -> None:
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
+            reached += [await follow(progress) for follow in self.others]
         except RequestFailed:
-            self._access = None
+            pass
         except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
             self.rebuild()
@@ -160,7 +172,7 @@ class Follower:
         projection = self._projections[partition]
         if not await self._verify(partition, log):
             return False
-        if projection.position < log.first - 1 and not await self._restore(projection, log):
+        if projection.position < log.first - 1 and not (self.may_skip() and await self._restore(projection, log)):
             return False
         reader, position = RecordReader(), projection.position
         while position < log.last:
@@ -185,6 +197,9 @@ class Follower:
         if partition in self._verified:
             return True
         if projection.position > log.last:
+            # A copy of another node's file may be ahead of this node.
+            if await self._fetch(partition, projection.position, 1):
+                return False
             raise OtherLog
         if projection.checksum and projection.position >= log.first:
             messages = await self._fetch(partition, projection.position, 1)
@@ -212,13 +227,24 @@ class Follower:
         return False
 
     async def _fetch(self, partition: int, position: int, limit: int) -> list[bytes]:
-        access = self.progress.access
-        if access is None:
+        return [message for _, message in await self.fetch(stream_name(partition), position, limit)]
+
+    async def fetch(self, stream: str, position: int, limit: int) -> list[tuple[int, bytes]]:
+        """Return a stream's next messages with their positions. Raises `RequestFailed`."""
+        try:
+            return await (await self._connect()).read_numbered(stream, position, limit, _READ_BYTES)
+        except RequestFailed:
+            self._access = None
+            raise
+
+    async def _connect(self) -> LogClient:
+        if (access := self.progress.access) is None:
             raise RequestFailed("no log server")
-        if self._client is None or access != self._access or not self._client.is_connected:
-            if self._client is not None:
-                await self._client.close()
-            self._client, self._access = LogClient(), access
-            tls = make_tls_context(access.identity_file) if access.identity_file else None
-            await self._client.connect(access.address, USER, access.password, tls)
-        return await self._client.read(stream_name(partition), position, limit, _READ_BYTES)
+        async with self._connecting:
+            if self._client is None or access != self._access or not self._client.is_connected:
+                if self._client is not None:
+                    await self._client.close()
+                self._client, self._access = LogClient(), access
+                tls = make_tls_context(access.identity_file) if access.identity_file else None
+                await self._client.connect(access.address, USER, access.password, tls)
+            return self._client

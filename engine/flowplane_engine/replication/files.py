@@ -13,6 +13,7 @@ from flowplane_engine.replication.part import Origin, Part
 from flowplane_engine.support.files import sync, write_privately
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from pathlib import Path
 
 logger = logging.getLogger(__name__)
@@ -24,6 +25,7 @@ class Files(Part):
     kind = "files"
 
     def __init__(self, data: Path) -> None:
+        self.on_reload: Callable[[], None] = lambda: None
         self._data = data
         self._changed: set[str] = set()
         self._unreadable = {
@@ -64,6 +66,10 @@ class Files(Part):
             (folder / name).unlink()
             sync(folder)
         return wanted != present
+
+    def reload(self) -> None:
+        """See `Part`."""
+        self.on_reload()
 
     def _find_id(self, file: Path) -> str:
         return file.stem.partition("-")[0] if file.parent == self._data else f"{MODELS_FOLDER}/{file.stem}"

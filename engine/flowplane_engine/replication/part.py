@@ -2,8 +2,15 @@
 
 from __future__ import annotations
 
+import zlib
 from abc import ABC, abstractmethod
 from enum import Enum, auto
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.contract.documents import Document
 
 
 class Origin(Enum):
@@ -41,5 +48,18 @@ class Part(ABC):
     def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
         """Take a document as far as its origin calls for that, and return whether anything has changed."""
 
+    def reload(self) -> None:  # noqa: B027 - most parts keep nothing in memory
+        """Make a running view use what `write` has stored."""
+
     def sync(self) -> None:  # noqa: B027 - most parts sync each change, or may go back
         """Put the local documents on the disk. After a power failure, older ones would replace the replicated ones."""
+
+
+def write_documents(part: Part, documents: Iterable[Document], origin: Origin) -> bool:
+    """Give a part the documents of its kind that could be opened, and return whether it has changed."""
+    has_changed = False
+    for document in documents:
+        kind, _, document_id = document.name.partition("/")
+        if kind == part.kind and document.content is not None:
+            has_changed |= part.write(document_id, document.content and zlib.decompress(document.content), origin)
+    return has_changed

@@ -21,7 +21,7 @@ class HasPosition(Protocol):
 
 
 class Positions(Part):
-    """A local position always stays, because it belongs to the local events and history."""
+    """A position is deleted with its owner."""
 
     def __init__(self, kind: str, find_owners: Callable[[], Mapping[str, HasPosition]]) -> None:
         self.kind = kind
@@ -42,10 +42,10 @@ class Positions(Part):
         owner = self._find_owners().get(document_id)
         return owner.dump_position() if owner else b""
 
-    def write(self, document_id: str, content: bytes, _origin: Origin) -> bool:
+    def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
         owner = self._find_owners().get(document_id)
-        if not owner or not content or owner.dump_position():
+        if not owner or not content or (origin is Origin.REPLICA and owner.dump_position()):
             return False
         owner.load_position(content)
         return True

@@ -1,19 +1,24 @@
 """Keeps the local documents and those on the log servers equal.
 
-The view changes its own files first, and acknowledges a change only when the log servers have it too. Only at its start
-does it take anything from them. The folder's `Mark` tells which side is newer.
+The active view changes its own files first, and acknowledges a change only when the log servers have it too. In a
+cluster it holds a lease. Each write is conditional on the last revision, so none succeeds after another view has taken
+the lease. On a single node and in a new generation, the folder's `Mark` tells which side is newer at the start.
 """
 
 from __future__ import annotations
 
 import asyncio
 import hashlib
+import secrets
 import zlib
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.documents import Document, Mark, ReadDocuments, Replica, WriteDocuments
-from flowplane_engine.replication.part import Origin, Part
+import msgspec
+
+from flowplane_engine.contract.documents import LEASE, Lease, Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.replication.mirror import Mirror
+from flowplane_engine.replication.part import Origin, Part, write_documents
 from flowplane_engine.stalls.stall import Reason, Stall, count_of
 from flowplane_engine.support.clock import read_wall_ms
 
@@ -28,7 +33,7 @@ _BATCH_BYTES: Final = 1024 * 1024
 
 
 class Outdated(Exception):
-    """The view began without the log servers, which had newer settings. It has these now, and must start again."""
+    """The log servers have newer settings than this view has used, or another view has the lease. It must restart."""
 
 
 class _Failed(Exception):
@@ -40,9 +45,18 @@ class Replicator:
 
     Attributes:
         is_replicated: the log servers have got all that the view began with.
+        is_in_use: the view acts on its settings, so they must not be replaced any more.
     """
 
-    def __init__(self, data: Path, ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]]) -> None:
+    def __init__(
+        self, data: Path, ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]], generation: int
+    ) -> None:
+        """`generation` is 0 on a single node, which needs no lease."""
+        self.mirror = Mirror(data, generation)
+        self.is_in_use = False
+        self._lease = Lease(generation, secrets.token_hex(8)) if generation else None
+        self._has_taken_over = False
+        self._is_leased = False
         self.is_replicated = False
         self._data = data
         self._ask = ask
@@ -65,6 +79,13 @@ class Replicator:
             if replica is not None:
                 self._merge(part, replica)
         self._has_merged = replica is not None
+
+    async def follow(self) -> None:
+        """As a standby, take what the active view has written since the last call."""
+        replica = await self._ask(ReadDocuments(after=self.mirror.seen))
+        with suppress(OSError):
+            if replica is not None and self.mirror.can_take(replica):
+                self.mirror.take(self._parts.values(), replica)
 
     async def confirm(self) -> None:
         """Return when a majority of the log servers has all changes so far."""
@@ -103,6 +124,9 @@ class Replicator:
     def _merge(self, part: Part, replica: Replica) -> bool:
         """Return whether the part has changed."""
         mark = self._mark
+        if self.mirror.can_take(replica):
+            # Only damaged files need this before the view reads them. The mirror does the rest.
+            return write_documents(part, replica.documents, Origin.REPLICA)
         if mark is not None and mark.id != replica.id:
             # The bucket is from before a restore or a downgrade, so what only it has was deleted since.
             self._unwritten |= {
@@ -114,12 +138,14 @@ class Replicator:
         return write_documents(part, replica.documents, Origin.REPLICA) or has_changed
 
     async def _write_changes(self) -> None:
-        head = self._head or await self._compare(ReadDocuments())
+        head = self._head or await self._compare(ReadDocuments(creates=self._lease is not None))
         for kind, part in self._parts.items():
             self._unwritten |= {f"{kind}/{it}" for it in part.take_changed()}
         while contents := self._read_unwritten():
             head = head if head.id else await self._compare(ReadDocuments(creates=True))
             await self._write(head, contents)
+        if self._lease and not self._is_leased:
+            await self._write_lease(head)
         if not self.is_replicated and head.id:
             head.write(self._data)
         self.is_replicated = True
@@ -159,25 +185,33 @@ class Replicator:
         """Find out what the log servers have, and have every local document checked against that."""
         if (replica := await self._ask(request)) is None:
             raise _Failed
+        head = Mark(replica.id, replica.revision)
         if not self._has_merged and sum(self._merge(part, replica) for part in self._parts.values()):
             raise Outdated
+        await self._check_lease(replica, head)
         self._has_merged = True
         self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.documents}
         self._locked = {it.name for it in replica.documents if it.content is None}
         for kind, part in self._parts.items():
             self._unwritten |= {f"{kind}/{it}" for it in part.list_ids() if part.read(it)}
-        self._head = Mark(replica.id, replica.revision)
-        return self._head
+        self._head = head
+        return head
 
+    async def _check_lease(self, replica: Replica, head: Mark) -> None:
+        """Take over from another view, once. A new generation writes its lease only after its documents."""
+        self._is_leased = replica.lease == self._lease
+        self._has_taken_over |= self._is_leased
+        if self._is_leased or not self.mirror.can_take(replica):
+            return
+        if self._has_taken_over or (self.mirror.take(self._parts.values(), replica) and self.is_in_use):
+            raise Outdated
+        await self._write_lease(head)
 
-def write_documents(part: Part, documents: Iterable[Document], origin: Origin) -> bool:
-    """Give a part the documents of its kind that could be opened, and return whether it has changed."""
-    has_changed = False
-    for document in documents:
-        kind, _, document_id = document.name.partition("/")
-        if kind == part.kind and document.content is not None:
-            has_changed |= part.write(document_id, document.content and zlib.decompress(document.content), origin)
-    return has_changed
+    async def _write_lease(self, head: Mark) -> None:
+        if await self._ask(WriteDocuments({LEASE: msgspec.msgpack.encode(self._lease)}, head.revision)) is None:
+            raise _Failed
+        head.revision += 1
+        self._is_leased = self._has_taken_over = True
 
 
 def _pack(content: bytes) -> bytes:

@@ -30,12 +30,12 @@ _NOT_OPENED: Final = (
 )
 _EFFECTS: Final = {
     FOLDER: (
-        "The view has read the log again, so it lacks older history.",
+        "Unless another node had a copy, the view has read the log again, and lacks older history.",
         "Ask an operator to check the disk. Running instances are not affected.",
     ),
     "events": (
-        "Earlier outside events and the monitors' cases are missing, unless a Kafka source reads them again.",
-        "Send the events again if you need them, and ask an operator to check the disk.",
+        "Unless another node had a copy, earlier outside events and the monitors' cases are missing.",
+        "A restore brings back the backup's events. Ask an operator to check the disk.",
     ),
 }
 
@@ -78,7 +78,7 @@ def find_damaged_files(data: Path) -> list[Stall]:
         for found in _list_recent(data / folder):
             name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
             summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"
-            explanation = f"It was set aside as {folder}{found[0]} in node 0's data folder. {effect}"
+            explanation = f"It was set aside as {folder}{found[0]} in the node's data folder. {effect}"
             if name == RESTORED_SETTINGS:
                 summary, explanation, advice = _NOT_OPENED
             stalls[name] = Stall(

@@ -76,11 +76,11 @@ class EntryFile(Generic[_Entry]):
         if self._failure:
             summary = f"The file {name} cannot be read"
             explanation = f"The system reports: {self._failure.strerror}. The settings in it are not in use."
-            advice = "Ask an operator to check the file in node 0's data folder, and to restart that node."
+            advice = "Ask an operator to check the file in each node's data folder, and to restart the node."
         elif count:
             summary = f"{count:,} {'entry' if count == 1 else 'entries'} of {name} cannot be read"
             explanation = "Such an entry is damaged, or from a later release. It is kept, but not used. Others work."
-            advice = "After a downgrade, upgrade again. Otherwise ask an operator to correct the file on node 0."
+            advice = "After a downgrade, upgrade again. Otherwise ask an operator to correct the file."
         else:
             return []
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, count, self._read_at, name)]

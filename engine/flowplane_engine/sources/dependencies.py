@@ -13,9 +13,10 @@ if TYPE_CHECKING:
 
 
 class Dependencies(NamedTuple):
-    """The parts of the view that a source needs."""
+    """What a source needs. `append_events` returns once the file has a record, and raises `Refused`."""
 
     events: EventStore
     follower: Follower
     settings: ViewSettings
     send_command: Callable[[Command], Awaitable[Response]]
+    append_events: Callable[[bytes], Awaitable[None]]

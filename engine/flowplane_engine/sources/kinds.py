@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.events.records import encode_record, split_events
+from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.sources.reader import Reader
 from flowplane_engine.sources.records import Unusable, to_events, to_messages
@@ -22,21 +25,28 @@ _REJECTED: Final = (HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
 
 
 class EventReader(Reader):
-    """Stores a page's events and its offsets in one transaction."""
+    """Stores a page's offsets after the event log has its events. Their ids make a repetition harmless."""
 
     PAGE_RECORDS = 1000
 
     async def _take(self, page: Page) -> None:
+        events, skips = [], []
+        for record in page.records:
+            try:
+                events += to_events(record, self._now)
+            except Unusable as reason:
+                skips.append((record, str(reason)))
+        try:
+            for batch in split_events(events, self._now, self.source.id):
+                await self._view.append_events(encode_record([batch]))
+        except Refused as refusal:
+            raise RemoteFailed(str(refusal)) from None
         with self.position.advancing(page.offsets) as tally:
-            events = []
-            for record in page.records:
-                try:
-                    events += to_events(record, self._now)
-                except Unusable as reason:
-                    self._skip(record.partition, record.offset, str(reason))
-            added = self._view.events.add(events, self._now)
+            added = self.position.count_new_events(len(events))
             tally.taken_count += added
             tally.repeated_count += len(events) - added
+            for record, why in skips:
+                self._skip(record.partition, record.offset, why)
 
 
 class MessageReader(Reader):

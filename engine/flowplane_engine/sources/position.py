@@ -1,4 +1,4 @@
-"""How far a source has read. This is in the file of events, so that it commits together with them."""
+"""How far a source has read. This is in the file of events, so that it is never ahead of them."""
 
 from __future__ import annotations
 
@@ -88,6 +88,13 @@ class Position:
             self.save()
         self.offsets.update(offsets)
 
+    def count_new_events(self, at_most: int) -> int:
+        """Return how many events of a page were new. Those that an interrupted attempt has stored count too."""
+        found = self._database.execute("SELECT count FROM uncounted_events WHERE reader = ?", (self._id,)).fetchone()
+        count = min(found[0] if found else 0, at_most)
+        self._database.execute("UPDATE uncounted_events SET count = count - ? WHERE reader = ?", (count, self._id))
+        return count
+
     def forget_topic(self, topic: str) -> None:
         """Forget a topic's offsets and id, in one transaction with the tally."""
         with self.advancing({}) as tally:
@@ -102,8 +109,9 @@ class Position:
     def load(self, content: bytes) -> None:
         """Store what `dump` has returned."""
         offsets, self.tally = msgspec.msgpack.decode(content, type=tuple[list[tuple[Partition, int]], Tally])
+        self.offsets = {}
         with self.advancing(dict(offsets)):
-            pass
+            self._forget_progress()
 
     def save(self) -> None:
         """Store the tally."""
@@ -113,5 +121,9 @@ class Position:
     def delete(self) -> None:
         """Forget the source."""
         with transaction(self._database):
-            self._database.execute("DELETE FROM source_offsets WHERE source = ?", (self._id,))
+            self._forget_progress()
             self._database.execute("DELETE FROM source_tallies WHERE source IN (?1, ?1 || '.damaged')", (self._id,))
+
+    def _forget_progress(self) -> None:
+        self._database.execute("DELETE FROM source_offsets WHERE source = ?", (self._id,))
+        self._database.execute("DELETE FROM uncounted_events WHERE reader = ?", (self._id,))

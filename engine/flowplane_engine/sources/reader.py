@@ -90,8 +90,8 @@ class Reader(ABC):
         }
 
     def dump_position(self) -> bytes:
-        """Return the position to replicate. Events that are lost with a node are better read again, if it wants all."""
-        return self.position.dump() if self.source.message or self.source.start == "latest" else b""
+        """Return the position to replicate."""
+        return self.position.dump()
 
     def load_position(self, content: bytes) -> None:
         """Continue at a replicated position."""

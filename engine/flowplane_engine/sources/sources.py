@@ -29,9 +29,16 @@ class Sources:
     def __init__(self, view: Dependencies, store: SettingsStore) -> None:
         self.readers: dict[str, Reader] = {}
         self._view = view
-        self._stored = store.open(Section.SOURCES, Source)
+        self._store = store
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._has_changed = asyncio.Event()
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the stored sources. No reader may be running."""
+        self._stored = self._store.open(Section.SOURCES, Source)
+        for deleted in self.readers.keys() - self._stored.keys():
+            self.readers[deleted].position.delete()
         # After a downgrade, the sources rest with the file of their offsets.
         with suppress(LaterFormat):
             self.readers = {source.id: self._open(source) for source in self._stored.values()}

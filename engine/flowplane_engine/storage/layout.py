@@ -16,8 +16,6 @@ if TYPE_CHECKING:
 LAYOUT_FILE: Final = "layout.json"
 # The highest data format that this release reads. docs/admin/engine.md lists them.
 FORMAT: Final = LATEST_FORMAT
-# The node that runs the cluster's view. It is never removed.
-VIEW_NODE: Final = 0
 
 
 @dataclass(frozen=True, slots=True)

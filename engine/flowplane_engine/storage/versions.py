@@ -24,6 +24,8 @@ from flowplane_engine.support.files import rename_durably, sync, sync_tree, writ
 _ORIGIN: Final = "origin.json"
 # A backup's documents, until the view has taken them.
 RESTORED_SETTINGS: Final = "restored-settings.json"
+# The history that belongs to this version, until the view has taken it.
+RESTORED_HISTORY: Final = "history"
 # What one version consists of.
 _ENTRIES: Final = (
     _ORIGIN,
@@ -35,6 +37,7 @@ _ENTRIES: Final = (
     UNPROVEN,
     INHERITED_FILE,
     RESTORED_SETTINGS,
+    RESTORED_HISTORY,
 )
 # Data of this release needs no `origin.json` until it is restored or upgraded.
 _FIRST_RELEASE: Final = "1.0.0"
@@ -80,6 +83,11 @@ class Origin:
     def write(self, folder: Path) -> None:
         """Write the origin file into a version's folder."""
         write_durably(folder / _ORIGIN, self.to_json().encode())
+
+    @property
+    def name(self) -> str:
+        """Names the data, whichever release has opened it. The view's file stores this."""
+        return f"{self.timeline} {self.backup}"
 
     def is_same_data(self, other: Origin) -> bool:
         """Compare without the release."""
@@ -189,6 +197,8 @@ class DataVersions:
         """Make the version in this folder the current one, and the current one a previous one."""
         sync_tree(folder)
         sync(folder.parent)
+        if not self.is_empty and not self.current.is_same_data(Origin.read(folder)):
+            self._keep_history()
         move_current = [] if self.is_empty else [(".", str(self._next_previous().relative_to(self._path)))]
         self._move([*move_current, (f"{folder.parent.name}/{folder.name}", ".")])
 
@@ -204,6 +214,17 @@ class DataVersions:
             folder.replace(trash)
             sync(folder.parent)
             shutil.rmtree(trash, ignore_errors=True)
+
+    def _keep_history(self) -> None:
+        """Link the view's file into the current version. The view still needs its alerts, and then replaces it."""
+        files, history = list(self._path.glob("view/view.db*")), self._path / RESTORED_HISTORY
+        if files and not history.exists():
+            links = self.make_scratch_folder()
+            for file in files:
+                if not file.name.endswith("-shm"):
+                    (links / file.name).hardlink_to(file)
+            sync_tree(links)
+            rename_durably(links, history)
 
     def _numbers(self) -> list[int]:
         return [int(folder.name) for folder in self._previous.glob("*") if folder.name.isdecimal()]

@@ -14,8 +14,9 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.contract.protocol import EVENTS_FILE, FOLDER, ViewSettings
+from flowplane_engine.contract.roles import Generation
 from flowplane_engine.events.file import EventsDamaged
-from flowplane_engine.projection.database import is_damage, open_database
+from flowplane_engine.projection.database import is_damage
 from flowplane_engine.settings.damaged_files import set_aside, set_view_aside
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.view.process import ViewProcess
@@ -34,13 +35,14 @@ def main() -> None:
     try:
         # Not its parents: if the node's folder was deleted, it must stay so.
         folder.mkdir(mode=0o700, exist_ok=True)
-        database = open_database(folder / "view.db", f"{settings.timeline} {settings.backup}")
         # A copy, because the node kills a view whose socket has closed, and damage is dealt with after that.
         connection = socket.socket(fileno=os.dup(sys.stdin.fileno()))
-        asyncio.run(ViewProcess(database, settings).run(connection))
+        asyncio.run(ViewProcess(settings).run(connection))
     except Exception as error:  # noqa: BLE001 - a traceback may show workflow data
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))
+        if is_damage(error) and settings.generation:
+            Generation.delete(folder.parent)
         if isinstance(error, EventsDamaged):
             kept = set_aside(Path(settings.data, EVENTS_FILE).parent)
             logger.error("events_set_aside reason=file_damaged folder=%s", kept.name)

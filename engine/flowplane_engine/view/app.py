@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from flowplane_engine.alerts.alerts import Alerts
-from flowplane_engine.events.commits import GroupCommits
+from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
 from flowplane_engine.exports.exports import Exports
 from flowplane_engine.monitors.comparison.comparisons import Comparisons
@@ -14,11 +15,13 @@ from flowplane_engine.monitors.monitors import Monitors
 from flowplane_engine.projection.follower import Follower
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
+from flowplane_engine.replication.replicator import RETRY_SECONDS
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.sources import Sources
 from flowplane_engine.stalls.finder import StallFinder
 from flowplane_engine.stalls.holds import Holds
+from flowplane_engine.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.stalls.own_lag import find_own_lag
 from flowplane_engine.stalls.shortages import Shortages
 
@@ -26,6 +29,7 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
+    from flowplane_engine.contract.events import Appended
     from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
     from flowplane_engine.replication.replicator import Replicator
     from flowplane_engine.stalls.stall import Stall
@@ -41,31 +45,43 @@ class View:
         settings: ViewSettings,
         send_command: Callable[[Command], Awaitable[Response]],
         replicator: Replicator | None = None,
+        append_events: Callable[[bytes], Awaitable[Appended]] | None = None,
     ) -> None:
         """`send_command` runs the commands of repairs and sources."""
         self._send_command = send_command
         self._replicator = replicator
+        self._append_events = append_events
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress)
         self.events = EventStore(self.follower, settings)
-        self.event_commits = GroupCommits(self.events)
+        self.event_follower = EventFollower(self.events, self.follower, database)
+        self.follower.others.append(self.event_follower.follow)
         holds, self._shortages = Holds(database), Shortages()
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, self._send_for_repair)
         self.exports = Exports(database, self.follower, settings, store)
-        self.sources = Sources(Dependencies(self.events, self.follower, settings, send_command), store)
+        self.sources = Sources(
+            Dependencies(self.events, self.follower, settings, send_command, self._append_for_source), store
+        )
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
+        self.alerts.deliveries.replicate = replicator.confirm if replicator else None
+
+    def reload(self) -> None:
+        """As a standby, read the settings again."""
+        for part in (self.exports, self.sources, self.monitors, self.alerts):
+            part.reload()
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
-        of_nodes = [*self._shortages.find(self.follower.progress), *find_own_lag(self.follower)]
+        progress = self.follower.progress
+        of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
         return [*of_nodes, *in_workflows, *lags, *unreadable]
 
@@ -74,3 +90,10 @@ class View:
         if self._replicator is not None:
             await self._replicator.confirm()
         return await self._send_command(command)
+
+    async def _append_for_source(self, record: bytes) -> None:
+        assert self._append_events is not None
+        appended = await self._append_events(record)
+        await self.event_follower.take(appended)
+        while self.event_follower.find_position(appended.stream) < appended.position:
+            await asyncio.sleep(RETRY_SECONDS)

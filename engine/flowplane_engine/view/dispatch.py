@@ -12,11 +12,11 @@ from urllib.parse import parse_qs
 
 import msgspec
 
+from flowplane_engine.contract.events import Appended, Counted
 from flowplane_engine.contract.protocol import EVENTS_ROUTE, Response
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Route, match_path
 from flowplane_engine.contract.types import Freshness
-from flowplane_engine.events import routes as events
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.projection.database import is_damage
 from flowplane_engine.queries.request import FeatureRequest, not_found
@@ -52,15 +52,12 @@ def respond(view: View, call: ClientRequest) -> Response:
         return _describe_error(error)
 
 
-async def respond_to_events(view: View, call: ClientRequest) -> Response:
-    """Answer a client that brings events, when they are on the disk."""
-    try:
-        return _describe_result(view, await events.receive(_read_request(view, call, ""), call))
-    except Exception as error:  # noqa: BLE001 - the client always gets an answer
-        return _describe_error(error)
+async def count_events(view: View, appended: Appended) -> Counted:
+    """Store a record of the event log, for a node whose clients wait for their counts."""
+    return Counted(await view.event_follower.take(appended), dict(_describe_freshness(view)))
 
 
-def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bool = False) -> FeatureRequest[View]:
+def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bool) -> FeatureRequest[View]:
     now = view.follower.as_of or view.follower.progress.now
     parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
     if_match = call.if_match
@@ -70,14 +67,17 @@ def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bo
     return FeatureRequest(name, parameters, call.body, call.scopes, view, now, if_match)
 
 
-def _describe_result(view: View, result: Json) -> Response:
+def _describe_freshness(view: View) -> Freshness:
     follower = view.follower
-    freshness: Freshness = {
+    return {
         "state": follower.state,
         "as_of": to_datetime(follower.as_of) if follower.as_of else None,
         "age_ms": max(follower.progress.now - follower.as_of, 0) if follower.as_of else None,
     }
-    if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
+
+
+def _describe_result(view: View, result: Json) -> Response:
+    if len(body := msgspec.json.encode(result | {"view": _describe_freshness(view)})) > _MAX_BYTES:
         raise Refused("The answer would be too large. Ask for fewer items with limit.")
     return Response(HTTPStatus.OK, body, etag=result.get("etag", ""))
 

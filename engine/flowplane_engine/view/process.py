@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-import sqlite3
 import time
 from contextlib import suppress
 from http import HTTPStatus
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from flowplane_engine.connectors.traces.export import find_tracing
 from flowplane_engine.contract import protocol
+from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
+from flowplane_engine.contract.requests import Refused
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
@@ -20,8 +22,9 @@ from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import keep_within_disk
-from flowplane_engine.view.dispatch import respond, respond_to_events
-from flowplane_engine.view.startup import start_view
+from flowplane_engine.view.dispatch import count_events, respond
+from flowplane_engine.view.restored_history import open_history
+from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
 
 if TYPE_CHECKING:
     import socket
@@ -32,6 +35,9 @@ if TYPE_CHECKING:
 
 # A request waits this long for the view to read what was acknowledged before it.
 _CATCH_UP_SECONDS: Final = 2.0
+# A long start is no reason for the node to think that the view hangs.
+_REPORT_SECONDS: Final = 5.0
+_MIRROR_SECONDS: Final = 1.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 
@@ -39,14 +45,13 @@ _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 class ViewProcess:
     """Everything runs in one thread, on one connection to the file."""
 
-    def __init__(self, database: sqlite3.Connection, settings: protocol.ViewSettings) -> None:
-        self._database = database
+    def __init__(self, settings: protocol.ViewSettings) -> None:
         self._settings = settings
 
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
         self._started: asyncio.Future[View] = asyncio.get_running_loop().create_future()
-        self._has_progress = asyncio.Event()
+        self._has_progress, self._is_chosen, self._is_active = asyncio.Event(), asyncio.Event(), asyncio.Event()
         async with await Channel.open(connection, self._reply) as channel:
             self._channel = channel
             tasks = channel.receiving, asyncio.create_task(self._work())
@@ -57,46 +62,89 @@ class ViewProcess:
 
     async def _work(self) -> None:
         await self._has_progress.wait()
-        data = Path(self._settings.data)
-        view, self._replicator = await start_view(data, self._database, self._ask_for_documents, self._make_view)
+        self._database = await open_history(self._settings, self._progress)
+        view, self._replicator = await start_view(
+            self._settings, self._database, self._ask_for_documents, self._make_view
+        )
+        view.follower.follow(self._progress)
         self._started.set_result(view)
-        parts = view.follower, view.repairs, view.alerts, view.exports, view.monitors, view.sources, self._replicator
-        await asyncio.gather(*(part.run() for part in parts), self._keep_up(view))
+        parts = view.follower, view.exports, view.monitors
+        await asyncio.gather(
+            *(it.run() for it in parts), view.alerts.watch(), self._keep_up(view), self._stand_by(view)
+        )
+
+    async def _stand_by(self, view: View) -> None:
+        """Wait until the node makes this view the active one. It stays so until its process ends."""
+        while not self._is_chosen.is_set():
+            await self._replicator.follow()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._is_chosen.wait(), _MIRROR_SECONDS)
+        await asyncio.gather(self._replicator.run(), self._act(view))
+
+    async def _act(self, view: View) -> None:
+        if self._settings.generation:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._replicator.confirm(), PATIENCE_SECONDS)
+        self._replicator.is_in_use = True
+        view.repairs.delete_unconfirmed()
+        view.exports.begin_sending()
+        self._is_active.set()
+        await asyncio.gather(view.repairs.run(), view.alerts.run(), view.sources.run())
 
     def _make_view(self, replicator: Replicator) -> View:
-        return View(self._database, self._progress, self._settings, self._send_command, replicator)
+        return View(self._database, self._progress, self._settings, self._send_command, replicator, self._append_events)
 
-    async def _follow(self, progress: Progress) -> View:
+    def _follow(self, progress: Progress | None) -> Progress:
+        assert progress is not None
         self._progress = progress
         self._has_progress.set()
-        view = await self._started
-        view.follower.follow(progress)
-        return view
+        if progress.is_active:
+            self._is_chosen.set()
+        if self._started.done():
+            self._started.result().follower.follow(progress)
+        return progress
 
     async def _reply(self, content: bytes) -> bytes:
-        request = protocol.read_request(content)
-        progress = request if isinstance(request, Progress) else request.progress
-        assert progress is not None
-        view = await self._follow(progress)
-        follower = view.follower
-        match request:
+        match request := protocol.read_request(content):
             case Progress():
-                positions = {} if follower.state is ViewState.NO_SPACE else follower.positions
-                tracing = find_tracing(view.exports.list_all(), self._settings.cluster)
-                attention, is_replicated = view.alerts.evaluator.attention, self._replicator.is_replicated
-                return protocol.encode(Stored(follower.state, positions, attention, tracing, is_replicated))
+                self._follow(request)
+                if not self._started.done():
+                    await asyncio.wait([self._started], timeout=_REPORT_SECONDS)
+                return protocol.encode(self._report(self._started.result()) if self._started.done() else Stored())
             case Presence():
+                progress = self._follow(request.progress)
+                await self._started
                 self._store_presence(request, progress)
                 return protocol.encode(Response(HTTPStatus.OK))
-            case ClientRequest() if request.brings_events:
-                return protocol.encode(await respond_to_events(view, request))
-            case ClientRequest():
-                if follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
-                    with suppress(TimeoutError):
-                        await asyncio.wait_for(follower.wait_for(progress.now), _CATCH_UP_SECONDS)
-                if time.monotonic() > request.deadline:
-                    return protocol.encode(Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow."))
-                return protocol.encode(await self._respond(view, request))
+            case Appended():
+                return protocol.encode(await count_events(await self._started, request))
+        assert isinstance(request, ClientRequest)
+        return protocol.encode(await self._serve(request, self._follow(request.progress)))
+
+    def _report(self, view: View) -> Stored:
+        follower, replicator, events = view.follower, self._replicator, self._progress.events
+        # While the sealing key changes, a standby that has the new one should take over.
+        may_lack_settings = replicator.mirror.locked and not self._is_chosen.is_set()
+        view.events.sync()
+        return Stored(
+            state=ViewState.BEHIND if may_lack_settings and follower.is_complete else follower.state,
+            positions={} if follower.state is ViewState.NO_SPACE else follower.positions,
+            attention=view.alerts.evaluator.attention,
+            tracing=find_tracing(view.exports.list_all(), self._settings.cluster),
+            is_replicated=replicator.is_replicated,
+            event_position=view.event_follower.find_position(events.id) if events else 0,
+            needs_copy=follower.needs_copy,
+        )
+
+    async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
+        await self._is_active.wait()
+        view = await self._started
+        if view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(view.follower.wait_for(progress.now), _CATCH_UP_SECONDS)
+        if time.monotonic() > request.deadline:
+            return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow.")
+        return await self._respond(view, request)
 
     async def _respond(self, view: View, request: ClientRequest) -> Response:
         """Acknowledge a change only when a majority of the log servers has it."""
@@ -123,6 +171,14 @@ class ViewProcess:
     async def _send_command(self, command: Command) -> Response:
         return protocol.read_response(await self._channel.request(protocol.encode(command)))
 
+    async def _append_events(self, record: bytes) -> Appended:
+        reply = await self._channel.request(protocol.encode(AppendEvents(record)))
+        appended: Appended | str = msgspec.msgpack.decode(reply, type=Appended | str)
+        if isinstance(appended, str):
+            raise Refused(appended)
+        appended.record = record
+        return appended
+
     def _store_presence(self, presence: Presence, progress: Progress) -> None:
         if progress.spare_bytes >= MIN_SPARE_BYTES:
             with transaction(self._database):
@@ -136,7 +192,8 @@ class ViewProcess:
             now = follower.progress.now
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0:
                 await _run_in_steps(retention.delete_old(self._database, now))
-                view.repairs.delete_old(now)
+                if self._is_active.is_set():
+                    view.repairs.delete_old(now)
             await _run_in_steps(keep_within_disk(view))
             rounds += 1
 

@@ -12,9 +12,9 @@ import msgspec
 from flowplane_engine.contract.documents import OFFSETS, Document, ReadDocuments, Replica, Restored, WriteDocuments
 from flowplane_engine.projection.database import count_rebuilds
 from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.part import Origin, Part
+from flowplane_engine.replication.part import Origin, Part, write_documents
 from flowplane_engine.replication.positions import Positions
-from flowplane_engine.replication.replicator import RETRY_SECONDS, Replicator, write_documents
+from flowplane_engine.replication.replicator import RETRY_SECONDS, Replicator
 from flowplane_engine.replication.rows import Rows, Table
 from flowplane_engine.settings.damaged_files import set_aside
 from flowplane_engine.settings.store import SettingsStore
@@ -26,10 +26,11 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
+    from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.view.app import View
 
 # After this, a view that has its own files begins without the log servers, so that it can report their problem.
-_PATIENCE_SECONDS: Final = 30.0
+PATIENCE_SECONDS: Final = 30.0
 _BUILD: Final = "(SELECT user_version FROM pragma_user_version)"
 # No alert is written before its messages, and no repair before its instances. No file has the build 0: an alert stays
 # open although its stall's past is missing, and a restored repair stops, because the restore may be meant to undo it.
@@ -47,31 +48,31 @@ _TABLES: Final = (
 
 
 async def start_view(
-    data: Path,
+    settings: ViewSettings,
     database: sqlite3.Connection,
     ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]],
     make_view: Callable[[Replicator], View],
 ) -> tuple[View, Replicator]:
     """Return a view that has all settings. One that may lack any waits, because an empty list would be a lie."""
+    data = Path(settings.data)
     is_whole = not (data / RESTORED_SETTINGS).exists() and _has_read_log(database)
-    deadline = time.monotonic() + _PATIENCE_SECONDS
+    deadline = time.monotonic() + PATIENCE_SECONDS
     while (replica := await ask(ReadDocuments())) is None and (not is_whole or time.monotonic() < deadline):
         await asyncio.sleep(RETRY_SECONDS)
     # A node that has lost its folder restores again, but the cluster has moved on.
     restored = Restored([], is_copy=False) if replica and replica.id else _read_restored(data)
     origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.BACKUP
-    replicator, files = Replicator(data, ask), Files(data)
+    replicator, files = Replicator(data, ask, settings.generation), Files(data)
     write_documents(files, restored.documents, origin)
     if restored.is_copy:
         pause_outbound(SettingsStore(data))
     replicator.add([files], replica)
     view = make_view(replicator)
-    view.store.on_change = files.note_change
+    view.store.on_change, files.on_reload = files.note_change, view.reload
     parts = _list_other_parts(view)
     for part in parts:
         write_documents(part, restored.documents, origin)
     replicator.add(parts, replica)
-    view.repairs.delete_unconfirmed()
     _finish_restore(data, restored.documents)
     return view, replicator
 

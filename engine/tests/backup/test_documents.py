@@ -24,7 +24,7 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
     with start("original", *prefix.options) as node, ViewClient(node.port) as client:
         node.deploy()
         key = node.create()
-        assert (back_up(node, 1), prefix.manifest(1)["format"]) == ("done", 3)
+        assert back_up(node, 1) == "done"
         set_up(client, node.port)
         change(client, "POST", "repairs", action={"type": "cancel"}, instances=[*range(2**52, 2**52 + 20_000), key])
         assert (back_up(node, 2), prefix.manifest(2)["archive"]["segments"]) == ("done", 2)

@@ -1,6 +1,7 @@
 """Sets up one of each setting on a running node, and reads them back."""
 
 import base64
+import json
 
 from tests.cluster.client import wait_until
 from tests.node.process import ONE_TASK
@@ -42,3 +43,21 @@ def raise_incident(client, message):
     (job,) = wait_until(lambda: client.take_jobs("pay"))
     client.post(f"jobs/{job['jobKey']}/failure", retries=0, errorMessage=message)
     return key
+
+
+def finish_order(client, **variables):
+    key = client.start(**variables)
+    (job,) = wait_until(lambda: client.take_jobs("pay"))
+    client.post(f"jobs/{job['jobKey']}/completion")
+    return key
+
+
+def read_past(client):
+    """Return the ended instances and the outside events, as the lists show them."""
+    return [client.ask(path, **it)["items"] for path, it in (("instances", {"state": "completed"}), ("events", {}))]
+
+
+def list_exported(receiver, path="/export"):
+    """Return the source and id of each event that an export has sent, repetitions included."""
+    batches = [json.loads(it.body) for it in list(receiver.requests) if it.path == path]
+    return [(event["source"], event["id"]) for batch in batches for event in batch]

@@ -3,7 +3,6 @@
 from contextlib import closing
 
 import pytest
-
 from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, write_origin
 from flowplane_engine.projection.gaps import add_gap, list_gaps
 from flowplane_engine.projection.migrations import MIGRATIONS, Migration

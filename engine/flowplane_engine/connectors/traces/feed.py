@@ -56,4 +56,10 @@ class SpanFeed(Feed[Span]):
     def read(self, position: Position) -> Page[Span]:
         """Begin with the first entry, because those that were sent are deleted."""
         last = self._database.execute(_LAST_OF_PAGE).fetchone()[0] or position.change
+        if position.copies_from:
+            spans = self._database.execute(
+                "SELECT number, instance, ended_at FROM unsent_spans WHERE number <= ?", (last,)
+            )
+            if sent := [str(number) for number, *end in spans.fetchall() if not position.needs_copy(*end)]:
+                self._database.execute(f"DELETE FROM unsent_spans WHERE number IN ({', '.join(sent)})")
         return Page(replace(position, change=last), read_spans(self._database, self._tracer, last, self._since))

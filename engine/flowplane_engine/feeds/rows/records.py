@@ -42,6 +42,9 @@ FROM incidents r {_JOIN_INSTANCE} {JOIN_PLACE.format(step="r.step")} WHERE r.key
 SELECT 'variable' AS record, {_INSTANCE}, {_PROCESS}, r.scope AS scope_key, r.name, r.value, r.changed_at
 FROM variables r {_JOIN_INSTANCE} {_JOIN_DEFINITION} WHERE r.rowid = ?""",
 }
+_NEXT_ROWS: Final = f"""
+SELECT r.rowid, i.key, i.ended_at FROM {{table}} r LEFT JOIN instances i ON i.key = r.{{instance}}
+WHERE r.rowid > ? ORDER BY r.rowid LIMIT {PAGE_ROWS}"""
 
 
 class Record(NamedTuple):
@@ -88,11 +91,11 @@ class _PageReader:
 
     def _copy(self) -> None:
         position = self._position
-        query = f"SELECT rowid FROM {SOURCES[position.source]} WHERE rowid > ? ORDER BY rowid LIMIT {PAGE_ROWS}"
+        query = _NEXT_ROWS.format(table=SOURCES[position.source], instance="instance" if position.source else "key")
         rows = self._database.execute(query, (position.row,)).fetchall() if self._is_wanted(position.source) else []
-        for (row,) in rows:
+        for row, instance, ended_at in rows:
             position.row = row
-            if self._add(position.source, row) > _PAGE_CHARACTERS:
+            if position.needs_copy(instance, ended_at) and self._add(position.source, row) > _PAGE_CHARACTERS:
                 return
         if len(rows) < PAGE_ROWS:
             position.source, position.row = position.source + 1, 0

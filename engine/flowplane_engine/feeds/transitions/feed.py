@@ -81,7 +81,7 @@ class TransitionFeed(Feed[Transition]):
         yield from _finish_instance(position)
         instances = self._database.execute(_NEXT_INSTANCES, (position.row, PAGE_NOTES)).fetchall()
         for key, restored_at, ended_at in instances:
-            if ended_at is None or ended_at >= self._since:
+            if (ended_at is None or ended_at >= self._since) and position.needs_copy(key, ended_at):
                 position.begun = self._list_earlier(key, restored_at, position)
                 yield from _finish_instance(position)
             position.row = key

@@ -2,9 +2,14 @@
 
 import asyncio
 import json
+import secrets
+from functools import partial
+from itertools import count
 
+from flowplane_engine.app.event_intake import EventIntake
+from flowplane_engine.contract.events import Appended
 from flowplane_engine.contract.protocol import ClientRequest
-from flowplane_engine.view.dispatch import respond_to_events
+from flowplane_engine.view.dispatch import count_events
 from tests.cluster.client import wait_until
 
 
@@ -37,7 +42,18 @@ def to_question(body, scopes=None, headers=()):
     return ClientRequest("POST", "events", json.dumps(body).encode(), scopes, event_headers=headers)
 
 
+def connect_intake(scenario):
+    """Return an intake whose records go straight to a scenario's view."""
+    view = scenario.view
+    view.follower.progress.now = scenario.now
+    stream, positions = secrets.token_hex(4), count(1)
+
+    async def append(record):
+        return Appended(stream, next(positions), record)
+
+    return EventIntake(append, partial(count_events, view))
+
+
 def deliver(scenario, body, **options):
     """Return the answer of a scenario's view."""
-    scenario.view.follower.progress.now = scenario.now
-    return asyncio.run(respond_to_events(scenario.view, to_question(body, **options)))
+    return asyncio.run(connect_intake(scenario).receive(to_question(body, **options), scenario.now))

@@ -92,6 +92,20 @@ def test_too_many_are_told_to_wait(sender, shared_node):
 
 
 @pytest.mark.faults
+def test_events_are_acknowledged_without_the_view_but_not_without_the_log_server(node, client):
+    send(client, event(1))
+    suspend(view := find_view(node))
+    assert not post(client, event(2)).json()["is_count_exact"]
+    view.kill()
+    suspend(server := node.log_server())
+    try:
+        assert_refused(post(client, event(3)), 503, "Send the events again")
+    finally:
+        server.resume()
+    assert ids(client)[:2] == ["1", "2"]
+
+
+@pytest.mark.faults
 def test_no_acknowledged_event_is_lost_by_a_kill_or_a_rebuild(node, client):
     acknowledged = []
 
@@ -136,7 +150,7 @@ def test_damage_to_one_file_spares_the_other(node, client):
         database.execute("CREATE TABLE witness (it)")
     damage(node.folder / "events")
     node.start()
-    assert (send(client, event(2)), ids(client)) == ((1, 0), ["2"])
+    assert (send(client, event(2)), ids(client)) == ((1, 0), ["1", "2"])
     (kept,) = node.folder.glob("events.damaged-*/events.db")
     assert kept.read_bytes().startswith(b"damage")
     assert node.errors.count("events_set_aside") == 1

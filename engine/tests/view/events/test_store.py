@@ -14,7 +14,7 @@ from flowplane_engine.monitors.cases import Step
 from flowplane_engine.monitors.names import Activity
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.view import dispatch as service
-from tests.view.events.sending import counts_of, deliver, event, to_question
+from tests.view.events.sending import connect_intake, counts_of, deliver, event, to_question
 from tests.view.scenario import ViewScenario
 
 MEGABYTE = 2**20
@@ -67,12 +67,12 @@ def test_simultaneous_requests_share_commits_and_get_their_own_counts(scenario):
     batches = [[event(1), event(2)], [event(2)], [{}], [event(it) for it in range(1000)], [event("last")]]
 
     async def send_all():
-        return await asyncio.gather(*(service.respond_to_events(scenario.view, to_question(it)) for it in batches))
+        intake = connect_intake(scenario)
+        return await asyncio.gather(*(intake.receive(to_question(it), scenario.now) for it in batches))
 
     answers = [counts_of(json.loads(it.body)) if it.body else it.status for it in asyncio.run(send_all())]
     assert answers == [(2, 0), (0, 1), 400, (998, 2), (1, 0)]
-    assert statements.count("COMMIT") == 2
-    assert scenario.view.events.database.execute("PRAGMA synchronous").fetchone() == (2,)
+    assert statements.count("COMMIT") == 1
 
 
 def test_events_are_listed_by_filters_and_with_data_only_for_those_who_may_see_it(scenario):
@@ -113,10 +113,10 @@ def test_a_node_that_drops_headers_does_not_make_an_event_invalid(scenario):
     assert deliver(scenario, event(1), headers=None).status == 200
 
 
-def test_a_file_that_cannot_grow_refuses_the_whole_batch(scenario):
+def test_a_file_that_cannot_grow_leaves_the_whole_batch_in_the_log(scenario):
     add(scenario, event("first"))
     scenario.view.events.database.execute("PRAGMA max_page_count = 1")
-    assert deliver(scenario, [event(1), event(2, data="x" * 200_000)]).status == 507
+    assert not json.loads(deliver(scenario, [event(1), event(2, data="x" * 200_000)]).body)["is_count_exact"]
     assert ids(scenario) == ["first"]
 
 
@@ -135,7 +135,8 @@ def test_events_are_deleted_90_days_after_their_arrival(scenario):
 
 def test_a_full_file_loses_its_oldest_events_and_gives_the_space_back(scenario, tmp_path):
     store = scenario.view.events
-    add(scenario, [event(number, data="x" * 20_000) for number in range(600)])
+    for first in range(0, 600, 150):
+        add(scenario, [event(number, data="x" * 20_000) for number in range(first, first + 150)])
     trim(scenario, 2 * MEGABYTE)
     kept = ids(scenario, limit=1000)
     assert (kept[0], 80 < len(kept) < 105) == ("599", True)
@@ -182,8 +183,9 @@ def test_the_file_of_a_later_release_is_left_alone(scenario, tmp_path):
     with closing(sqlite3.connect(tmp_path / EVENTS_FILE)) as database:
         database.execute("PRAGMA user_version = 2")
     before, earlier = (tmp_path / EVENTS_FILE).read_bytes(), start_view(tmp_path)
-    for response in (deliver(earlier, event(2)), earlier.request("events")):
-        assert (response.status, "A later release" in response.detail) == (409, True)
+    assert not json.loads(deliver(earlier, event(2)).body)["is_count_exact"]
+    response = earlier.request("events")
+    assert (response.status, "A later release" in response.detail) == (409, True)
     assert earlier.request("overview").status == 200
     assert (tmp_path / EVENTS_FILE).read_bytes() == before
 

@@ -7,6 +7,7 @@ import time
 import pytest
 from flowplane_engine.connectors.kafka.client import Partition
 from flowplane_engine.connectors.kafka.consumer import Record
+from flowplane_engine.contract.events import Appended
 from flowplane_engine.contract.protocol import Response, ViewSettings
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.kinds import EventReader, MessageReader
@@ -46,7 +47,11 @@ def test_a_form_that_is_sent_again_creates_nothing(scenario, path, body):
 def test_an_event_is_received_at_its_arrival_although_the_node_is_idle(scenario, monkeypatch):
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None), None)
+
+    async def append(record):
+        await view.event_follower.take(Appended("log", 1, record))
+
+    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None, append), None)
     later = time.monotonic() + 4
     monkeypatch.setattr(time, "monotonic", lambda: later)
 
@@ -62,7 +67,7 @@ def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
 
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command), None)
+    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command, None), None)
     with pytest.raises(ChannelClosed):
         asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))
     assert reader.position.offsets == {}

@@ -1,0 +1,148 @@
+"""Copies the files of this node's view or of another one's, for a backup or a standby."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import shutil
+import subprocess
+from contextlib import ExitStack, contextmanager, suppress
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.backup.contents import Reason, TransferFailed
+from flowplane_engine.contract import protocol
+from flowplane_engine.contract.history import CHECKPOINT_MODULE, ORIGINALS, Checkpoint, ReadCheckpoint
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.storage.disk import FULL_BYTES
+from flowplane_engine.support.children import exit_with_parent, python_command
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from flowplane_engine.app.view_child import ViewChild
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.storage.versions import DataVersions
+
+# Small enough not to delay the heartbeats and appends on the same connection.
+_PIECE_BYTES: Final = 512 * 1024
+_PIECE_SECONDS: Final = 10.0
+_COPY_SECONDS: Final = 600.0
+_POLL_SECONDS: Final = 0.02
+# The copy, and the same packed for a backup.
+_SPACE_FACTOR: Final = 1.5
+
+
+class Checkpoints:
+    """A node keeps one checkpoint at a time for its peers, because each takes as much disk as the view."""
+
+    def __init__(self, node: Node, data: Path, versions: DataVersions, child: ViewChild) -> None:
+        self._node = node
+        self._data = data
+        self._versions = versions
+        self._origin = versions.current.name
+        self._child = child
+        self._serving = asyncio.Lock()
+        self._offers: dict[str, _Offer] = {}
+
+    async def take(self, node_id: int, folder: Path, stack: ExitStack) -> Checkpoint:
+        """Copy a node's files into a folder, which the caller empties when the stack closes.
+
+        Raises:
+            Unavailable, TransferFailed, OSError: there is no copy.
+        """
+        if node_id == self._node.layout.node_id:
+            return await self._copy_own(folder, stack)
+        reader = secrets.token_hex(8)
+        reply = await self._ask(node_id, ReadCheckpoint(reader), _COPY_SECONDS)
+        checkpoint = msgspec.msgpack.decode(reply, type=Checkpoint)
+        stack.enter_context(self._borrowing(sum(checkpoint.sizes.values())))
+        for name in ORIGINALS.keys() & checkpoint.sizes.keys():
+            with (folder / name).open("wb") as file:
+                while file.tell() < checkpoint.sizes[name]:
+                    file.write(await self._ask(node_id, ReadCheckpoint(reader, name, file.tell()), _PIECE_SECONDS))
+        return checkpoint
+
+    async def serve(self, request: ReadCheckpoint) -> bytes:
+        """Answer another node's `take`."""
+        with suppress(Unavailable, TransferFailed, OSError, KeyError):
+            if request.name:
+                return self._offers[request.reader].read(request.name, request.offset)
+            with ExitStack() as stack:
+                await self._serving.acquire()
+                stack.callback(self._serving.release)
+                checkpoint = await self._copy_own(folder := self.make_folder(stack), stack)
+                if checkpoint.sizes:
+                    stack.callback(self._offers.pop, request.reader)
+                    self._offers[request.reader] = _Offer(folder, checkpoint, stack.pop_all())
+                return protocol.encode(checkpoint)
+        return b""
+
+    def make_folder(self, stack: ExitStack) -> Path:
+        """Return an empty folder that is deleted when the stack closes."""
+        folder = self._versions.make_scratch_folder()
+        stack.callback(shutil.rmtree, folder, ignore_errors=True)
+        return folder
+
+    async def _ask(self, node_id: int, request: ReadCheckpoint, seconds: float) -> bytes:
+        with suppress(NotLeader):
+            if reply := await self._node.call_view(node_id, protocol.encode(request), seconds):
+                return reply
+        raise Unavailable("The other node has no checkpoint.")
+
+    async def _copy_own(self, folder: Path, stack: ExitStack) -> Checkpoint:
+        if not (files := [file for it in ORIGINALS.values() for file in self._data.glob(f"{it}*")]):
+            return Checkpoint()
+        stack.enter_context(self._borrowing(sum(file.stat().st_size for file in files)))
+        with self._start(folder) as process:
+            try:
+                while process.poll() is None:
+                    await asyncio.sleep(_POLL_SECONDS)
+            finally:
+                process.kill()
+            if process.returncode or process.stdout is None:
+                raise Unavailable("The view's files were not copied.")
+            return msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+
+    def _start(self, folder: Path) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(
+            [*python_command(CHECKPOINT_MODULE), self._data, self._origin, folder],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            process_group=0,
+            preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
+        )
+
+    @contextmanager
+    def _borrowing(self, size: int) -> Iterator[None]:
+        needed = int(_SPACE_FACTOR * size)
+        if self._node.capacity.disk.free_bytes < needed + 2 * FULL_BYTES:
+            raise TransferFailed(Reason.DISK_FULL)
+        self._child.borrowed_bytes += needed
+        try:
+            yield
+        finally:
+            self._child.borrowed_bytes -= needed
+
+
+class _Offer:
+    """A checkpoint that is deleted when it has been read, or when its reader has gone silent."""
+
+    def __init__(self, folder: Path, checkpoint: Checkpoint, stack: ExitStack) -> None:
+        self._files = {name: folder / name for name in checkpoint.sizes}
+        self._unread_bytes = sum(checkpoint.sizes.values())
+        self._stack = stack
+        self._end = asyncio.get_running_loop().call_later(_PIECE_SECONDS, stack.close)
+
+    def read(self, name: str, offset: int) -> bytes:
+        with self._files[name].open("rb") as file:
+            file.seek(offset)
+            piece = file.read(_PIECE_BYTES)
+        self._unread_bytes -= len(piece)
+        self._end.cancel()
+        self._end = asyncio.get_running_loop().call_later(
+            _PIECE_SECONDS if self._unread_bytes else 0, self._stack.close
+        )
+        return piece

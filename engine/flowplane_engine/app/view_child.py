@@ -1,0 +1,217 @@
+"""Runs this node's view as a child process, tells it how far the logs go, and serves what it asks for."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import signal
+import socket
+import subprocess
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from flowplane_engine.contract import protocol
+from flowplane_engine.contract.events import Appended, AppendEvents
+from flowplane_engine.contract.protocol import ClientRequest, LogRange, Presence, Progress, Response, Stored
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.roles import Generation
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.rpc.http import HttpHead
+from flowplane_engine.support.channel import Channel, ChannelClosed
+from flowplane_engine.support.children import exit_with_parent, python_command
+
+if TYPE_CHECKING:
+    from flowplane_engine.app.resource_use import ResourceMeter
+    from flowplane_engine.node.documents import DocumentStore
+    from flowplane_engine.node.event_log import EventLog
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.rpc.http import HttpService
+    from flowplane_engine.storage.versions import Origin
+
+# Under load the view stores this much of the log in one transaction.
+_REPORT_SECONDS: Final = 0.25
+_IDLE_REPORT_SECONDS: Final = 5.0
+RESPONSE_SECONDS: Final = 10.0
+_SILENCE_SECONDS: Final = 120.0
+_MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
+
+
+class Services(NamedTuple):
+    """What the view gets from its node. `commands` runs those of repairs and sources."""
+
+    resources: ResourceMeter
+    commands: HttpService
+    documents: DocumentStore
+    events: EventLog
+
+
+class ViewChild:
+    """No command ever waits for the view.
+
+    Attributes:
+        stored: its last report.
+        is_active: it is no standby. Only the end of its process takes that back.
+        borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
+    """
+
+    def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
+        self.stored = Stored()
+        self.is_active = not node.layout.is_cluster
+        self.borrowed_bytes = 0
+        self.has_news = asyncio.Event()
+        self._node = node
+        self._settings = settings
+        self._origin = origin
+        self._services = services
+        self._process: subprocess.Popen[bytes] | None = None
+        self._channel: Channel | None = None
+        self._is_connected = asyncio.Event()
+        self._asked_at: float | None = None
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the process has answered once."""
+        return self._channel is not None
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether it has stopped answering."""
+        return self.is_running and self._asked_at is not None and time.monotonic() - self._asked_at > RESPONSE_SECONDS
+
+    @property
+    def unviewed_records(self) -> int:
+        """How many records of the partitions it has not stored yet."""
+        positions = self.stored.positions
+        return sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
+
+    async def call(self, request: ClientRequest | Presence | Appended, deadline: float) -> bytes:
+        """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
+        while (channel := self._channel) is None:
+            await self._is_connected.wait()
+        if channel.unsent_bytes > _MAX_UNSENT_BYTES:
+            raise Unavailable("The view takes nothing.")
+        if not isinstance(request, Appended):
+            request.progress = self._describe_progress()
+        if not isinstance(request, ClientRequest):
+            return await channel.request(protocol.encode(request))
+        if not self.is_active:
+            raise Unavailable("The view has restarted as a standby.")
+        request.deadline = deadline
+        reply = await channel.request(protocol.encode(request))
+        if request.method != "GET" and request.target.startswith("exports"):
+            # The client's next instance must find tracing on or off.
+            await self._report_once(channel)
+        return reply
+
+    def stop(self) -> None:
+        """Make `run` return. The view's transactions are safe against this."""
+        self.is_active = not self._node.layout.is_cluster
+        process, self._process = self._process, None
+        if process is not None:
+            process.kill()
+
+    async def run(self, generation: int) -> None:
+        """Run the process until `stop`. Raises `ChannelClosed` if it dies, and `TimeoutError` if it hangs."""
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            process = self._process = self._launch(theirs, generation)
+            theirs.close()
+            try:
+                async with await Channel.open(ours, self._serve) as channel:
+                    channel.receiving.add_done_callback(lambda _: self.has_news.set())
+                    await self._report_progress(channel)
+            except ChannelClosed:
+                if self._process is not None:
+                    raise
+            finally:
+                self._channel, self.stored = None, Stored()
+                self._is_connected.clear()
+                self.stop()
+                await asyncio.to_thread(process.wait)
+
+    def _launch(self, connection: socket.socket, generation: int) -> subprocess.Popen[bytes]:
+        settings = self._settings
+        own = protocol.ViewSettings(
+            data=str(settings.data),
+            max_bytes=settings.view_disk_bytes,
+            alert_delay_seconds=settings.alert_delay_seconds,
+            networks=settings.webhook_networks,
+            timeline=self._origin.timeline,
+            origin=self._origin.name,
+            # An audience may end with /VERSION, which changes when its tokens are revoked.
+            cluster=re.sub("/[0-9]+$", "", settings.audience)
+            or Generation.read(settings.data).folder
+            or str(settings.data.resolve()),
+            generation=generation if self._node.layout.is_cluster else 0,
+        )
+        return subprocess.Popen(
+            [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],
+            stdin=connection.fileno(),
+            # Ctrl-C is for the node.
+            process_group=0,
+            preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
+        )
+
+    async def _serve(self, content: bytes) -> bytes:
+        match request := protocol.read_view_request(content):
+            case protocol.Command():
+                response = await self._services.commands(HttpHead(request.method, request.path))(request.body)
+                return protocol.encode(Response(response.status, response.body))
+            case AppendEvents():
+                try:
+                    appended = await self._services.events.append(request.record)
+                except Refused as refusal:
+                    return protocol.encode(str(refusal))
+                return protocol.encode(Appended(appended.stream, appended.position))
+            case _:
+                return await self._services.documents.serve(request)
+
+    def _describe_progress(self) -> Progress:
+        node, resources = self._node, self._services.resources
+        logs = {
+            it.id: LogRange(it.log.first_position, it.log.last_position, str(it.snapshots.path))
+            for it in node.replicas.values()
+        }
+        is_current, spare_bytes = node.is_ready and not node.problem, node.capacity.disk.spare_bytes
+        progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, spare_bytes + self.borrowed_bytes)
+        progress.shortages, states = resources.list_shortages(), node.list_states()
+        progress.use = resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
+        progress.paused = states[0].controls.paused
+        progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
+        progress.events, progress.is_active = self._services.events.head, self.is_active
+        progress.missing_nodes = node.list_missing_nodes()
+        return progress
+
+    async def _report_once(self, channel: Channel) -> Progress:
+        progress = self._describe_progress()
+        self.stored = protocol.read_stored(await channel.request(protocol.encode(progress)))
+        if self.is_active and self.stored != Stored():
+            self._node.tracing.follow(self.stored.tracing)
+        return progress
+
+    async def _report_progress(self, channel: Channel) -> None:
+        while True:
+            self.has_news.clear()
+            self._asked_at = time.monotonic()
+            async with asyncio.timeout(_SILENCE_SECONDS):
+                progress = await self._report_once(channel)
+            self._channel, self._asked_at = channel, None
+            self._is_connected.set()
+            for replica in self._node.replicas.values() if self.stored != Stored() else ():
+                replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
+            await asyncio.sleep(_REPORT_SECONDS)
+            if progress.is_current and self._is_at_rest:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_IDLE_REPORT_SECONDS):
+                        await self.has_news.wait()
+
+    @property
+    def _is_at_rest(self) -> bool:
+        stored = self.stored
+        has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
+        is_settled = stored.state == "current" and stored.is_replicated == self.is_active
+        return stored.state == "no_space" or (has_all and is_settled)

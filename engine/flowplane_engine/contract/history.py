@@ -1,0 +1,49 @@
+"""The view's files as nodes handle them: copied for a backup or a standby, and left for the view by a restore."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+CHECKPOINT_MODULE: Final = "flowplane_engine.view.checkpoint"
+# The names in a checkpoint, in a backup, and in the folder of a restored history.
+HISTORY_COPY: Final = "view.db"
+EVENTS_COPY: Final = "events.db"
+EVENT_RECORDS: Final = "event-log"
+REPLAY_PLAN: Final = "plan.json"
+# Where each copy comes from in the data folder. Events go first, so that no monitor is ahead of the history.
+ORIGINALS: Final = {EVENTS_COPY: "events/events.db", HISTORY_COPY: "view/view.db"}
+
+
+class Checkpoint(msgspec.Struct):
+    """The sizes of the copied files, and the last record that they have of each partition and event log."""
+
+    sizes: dict[str, int] = {}
+    positions: dict[int, int] = {}
+    event_positions: dict[str, int] = {}
+
+
+class ReadCheckpoint(msgspec.Struct, tag=True):
+    """Asks a node for a piece of a file, or without a name for a new `Checkpoint`. An empty reply is a refusal."""
+
+    reader: str
+    name: str = ""
+    offset: int = 0
+
+
+class PartitionPlan(msgspec.Struct):
+    """A partition's files in a restored backup, its last restored record, and the position that the new log follows."""
+
+    snapshot: str
+    snapshot_position: int
+    logs: list[str]
+    end: int
+    continues_at: int
+
+
+class ReplayPlan(msgspec.Struct):
+    """What brings a backup's checkpoint up to the restored time."""
+
+    partitions: dict[int, PartitionPlan]
+    until: int | None

@@ -1,0 +1,91 @@
+"""What the nodes tell each other about their views, of which one is active and the others are standbys."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.support.files import sync, write_durably
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+# Releases before 1.7.0 run their only view here.
+EARLIER_VIEW_NODE: Final = 0
+_FILE: Final = "view-generation"
+
+
+class Fitness(IntEnum):
+    """How well a view could take over."""
+
+    LEAVING = 0
+    INCOMPLETE = 1
+    STARTING = 2
+    BEHIND = 3
+    CURRENT = 4
+
+
+class Generation(msgspec.Struct):
+    """Says that a folder's history and events are the cluster's.
+
+    The logs cannot tell what came before them, or what an earlier release has stored beside them. So after a restore or
+    an upgrade, one node begins a generation with its files, and the others copy them.
+
+    Attributes:
+        origin: the data that the files belong to.
+        number: when it began; 0 for none.
+        term: when this node's view last became active.
+        folder: the first node's data folder, by which exports name a cluster that has no audience.
+    """
+
+    origin: str = ""
+    number: int = 0
+    term: int = 0
+    folder: str = ""
+
+    @classmethod
+    def read(cls, data: Path) -> Generation:
+        """Return a folder's generation."""
+        with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+            return msgspec.json.decode((data / _FILE).read_bytes(), type=cls)
+        return cls()
+
+    def write(self, data: Path) -> None:
+        """Raises `OSError`."""
+        write_durably(data / _FILE, msgspec.json.encode(self))
+
+    @staticmethod
+    def delete(data: Path) -> None:
+        """Make the node copy another one's files. Raises `OSError`."""
+        (data / _FILE).unlink(missing_ok=True)
+        sync(data)
+
+
+class ViewReport(msgspec.Struct, omit_defaults=True):
+    """A node's view, in its heartbeat.
+
+    Attributes:
+        generation, term, folder: as in `Generation`. Of two active views, the one with the higher term stays.
+        is_needed: its process should run, so the others should too.
+        has_files: it has history, events or settings, or is about to.
+        is_restoring: it still has to read a backup's history.
+        is_replicated, attention: as the view has last said.
+        known_events, stored_events, archived_events: positions in the event log.
+    """
+
+    generation: int = 0
+    term: int = 0
+    folder: str = ""
+    is_active: bool = False
+    fitness: int = Fitness.LEAVING
+    is_needed: bool = False
+    has_files: bool = False
+    is_restoring: bool = False
+    is_replicated: bool = False
+    attention: int | None = None
+    known_events: int = 0
+    stored_events: int = 0
+    archived_events: int = 0

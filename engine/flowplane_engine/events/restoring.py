@@ -1,0 +1,70 @@
+"""Adds a backup's events to those that the data folder has."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.contract.history import EVENT_RECORDS, EVENTS_COPY, ORIGINALS
+from flowplane_engine.events.cloudevents import Event
+from flowplane_engine.events.records import decode_record
+from flowplane_engine.log import frames
+from flowplane_engine.projection.database import is_damage, transaction
+from flowplane_engine.support.files import rename_durably
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from flowplane_engine.events.store import EventStore
+
+_AT_ONCE: Final = 100
+
+
+def restore_events(
+    restored: Path, until: int | None, open_store: Callable[[], EventStore], history: sqlite3.Connection
+) -> Iterator[None]:
+    """A restore in place keeps later events, which have happened all the same. Yields between transactions."""
+    data = restored.parent
+    copy, file, records = restored / EVENTS_COPY, data / ORIGINALS[EVENTS_COPY], restored / EVENT_RECORDS
+    if copy.exists() and not file.exists():
+        file.parent.mkdir(mode=0o700, exist_ok=True)
+        rename_durably(copy, file)
+    store = open_store()
+    if not store.exists and not (store.is_unused and records.exists()):
+        return
+    with closing(store.database):
+        # Otherwise the file lacks only what its retention has deleted.
+        if was_damaged := any(data.glob(f"{file.parent.name}.damaged-*")):
+            yield from _add_copy(store, copy)
+        oldest = store.database.execute("SELECT received_at FROM events ORDER BY number LIMIT 1").fetchone()
+        since = oldest[0] if oldest and copy.exists() and not was_damaged else 0
+        has_gap = False
+        for _, record in frames.read_all(records) if records.exists() else ():
+            with transaction(store.database):
+                for batch in decode_record(record) if record else ():
+                    if has_gap:
+                        store.note_gap(history, batch.received_at)
+                    if since <= batch.received_at <= (until or batch.received_at):
+                        store.add(batch.events, batch.received_at)
+                    has_gap = False
+            has_gap |= not record
+            yield
+
+
+def _add_copy(store: EventStore, copy: Path) -> Iterator[None]:
+    if not copy.exists():
+        return
+    with closing(sqlite3.connect(copy)) as source:
+        try:
+            rows = source.execute("SELECT received_at, source, id, type, subject, time, content FROM events")
+            while some := rows.fetchmany(_AT_ONCE):
+                with transaction(store.database):
+                    for received_at, *members in some:
+                        store.add([Event(*members)], received_at)
+                yield
+        except sqlite3.DatabaseError as error:
+            # The backup may have the same damage, and the gap is stored already.
+            if not is_damage(error):
+                raise

@@ -1,0 +1,55 @@
+"""Copies the view's files into a folder while the view runs, and prints a `Checkpoint`.
+
+The arguments are the data folder, the origin of its data, and the target folder.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import sys
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, Checkpoint
+from flowplane_engine.projection.database import is_damage, read_origin
+
+
+def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:
+    """Leave out a file that is damaged, or that belongs to other data. Whoever uses the copy then finds a gap."""
+    checkpoint = Checkpoint()
+    for name, original in ORIGINALS.items():
+        if (data / original).exists() and _copy(data / original, target / name, origin, checkpoint):
+            checkpoint.sizes[name] = (target / name).stat().st_size
+        else:
+            (target / name).unlink(missing_ok=True)
+    return checkpoint
+
+
+def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> bool:
+    try:
+        with closing(sqlite3.connect(original)) as source, closing(sqlite3.connect(target)) as copy:
+            copy.execute("PRAGMA synchronous = OFF")
+            # In one step, because each change of the original would make it begin again.
+            source.backup(copy)
+            if target.name != HISTORY_COPY:
+                checkpoint.event_positions = _read_positions(copy, "event_logs")
+                return True
+            if (positions := _read_positions(copy, "partitions")) and read_origin(copy) == origin:
+                checkpoint.positions = positions
+            return bool(checkpoint.positions)
+    except sqlite3.DatabaseError as error:
+        if not is_damage(error):
+            raise
+        return False
+
+
+def _read_positions(database: sqlite3.Connection, table: str) -> dict[Any, int]:
+    exists = database.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (table,)).fetchone()
+    return dict(database.execute(f"SELECT id, position FROM {table}")) if exists else {}
+
+
+if __name__ == "__main__":
+    sys.stdout.buffer.write(msgspec.json.encode(take_checkpoint(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))))

@@ -1,0 +1,146 @@
+"""Opens the view's file. After a restore it first takes the backup's history, and after a rollback the earlier one.
+
+Each step can be repeated. The file in use is only read and then replaced, because a rollback needs it as it is.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import shutil
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.events.restoring import restore_events
+from flowplane_engine.events.store import EventStore
+from flowplane_engine.feeds.journal import skip_sent_history
+from flowplane_engine.log import frames
+from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.projection import database as tables
+from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, transaction
+from flowplane_engine.projection.follower import Follower
+from flowplane_engine.projection.projection import OtherLog, Projection
+from flowplane_engine.storage.records import RecordReader, StoredBatch
+from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
+from flowplane_engine.storage.versions import RESTORED_HISTORY
+from flowplane_engine.support.files import rename_durably
+from flowplane_engine.support.redaction import describe_failure
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.contract.protocol import Progress, ViewSettings
+
+logger = logging.getLogger(__name__)
+
+_TRANSACTION_BYTES: Final = 256 * 1024
+_MISFITS: Final = (OtherLog, LogDamaged, SnapshotDamaged, LookupError, TypeError, AssertionError)
+_OWN_TABLES: Final = f"tbl_name NOT IN {HISTORY_TABLES} AND name NOT LIKE 'sqlite%'"
+
+
+async def open_history(settings: ViewSettings, progress: Progress) -> sqlite3.Connection:
+    """Return the connection to the file."""
+    data = Path(settings.data)
+    file, restored = data / ORIGINALS[HISTORY_COPY], data / RESTORED_HISTORY
+    if restored.exists():
+        with closing(open_database(file, None)) as current:
+            is_taken = read_origin(current) == settings.origin
+        if not is_taken:
+            for _ in _prepare(restored, file, settings, progress):
+                await asyncio.sleep(0)
+            _delete(file)
+            rename_durably(restored / HISTORY_COPY, file)
+        shutil.rmtree(restored)
+    return open_database(file, settings.origin)
+
+
+def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Progress) -> Iterator[None]:
+    with closing(_open_copy(restored / HISTORY_COPY)) as database:
+        if not (restored / REPLAY_PLAN).exists():
+            return
+        plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
+        try:
+            for partition, steps in plan.partitions.items():
+                yield from _replay(Projection(database, partition), restored, steps)
+        except _MISFITS as error:
+            # The view then begins at the restored state, and stores the gap.
+            logger.error("history_not_restored reason=%s", describe_failure(error))
+            tables.clear_tables(database)
+        follower = Follower(database, progress)
+        yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database)
+        _take_own_tables(database, current, settings.origin)
+
+
+def _open_copy(file: Path) -> sqlite3.Connection:
+    """A checkpoint is copied page by page, so it has any damage of its original."""
+    try:
+        with closing(sqlite3.connect(file)) as database:
+            is_whole = database.execute("PRAGMA quick_check(1)").fetchone() == ("ok",)
+    except sqlite3.DatabaseError as error:
+        if not tables.is_damage(error):
+            raise
+        is_whole = False
+    if not is_whole:
+        logger.error("history_not_restored reason=file_damaged")
+        _delete(file)
+    return open_database(file, None)
+
+
+def _replay(projection: Projection, folder: Path, plan: PartitionPlan) -> Iterator[None]:
+    if projection.position > plan.continues_at:
+        raise OtherLog
+    for name in plan.logs:
+        if name == plan.logs[-1] and projection.position < plan.snapshot_position:
+            snapshot = read_snapshot(folder / plan.snapshot, plan.snapshot_position)
+            yield from projection.restore(snapshot.state, snapshot.position)
+        if (folder / name).exists():
+            yield from _replay_file(projection, folder / name, plan.end)
+    # The checksum is that of a record which the new log does not have.
+    projection.store_batches([], plan.continues_at)
+
+
+def _replay_file(projection: Projection, file: Path, end: int) -> Iterator[None]:
+    reader, size, expected, whole = RecordReader(), 0, projection.position + 1, projection.position
+    batches: list[StoredBatch] = []
+    for position, record in frames.read_all(file):
+        if position == expected <= end:
+            expected, size = expected + 1, size + len(record)
+            if (batch := reader.read(record)) is not None:
+                batches.append(batch)
+                whole = position
+            if size >= _TRANSACTION_BYTES:
+                projection.store_batches(batches, whole)
+                batches, size = [], 0
+                yield
+    projection.store_batches(batches, whole)
+
+
+def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str) -> None:
+    """Alerts, deliveries, repairs and the exports' positions are today's. To them, a restore is a rebuild."""
+    execute = database.execute
+    execute("ATTACH ? AS today", (str(current),))
+    with transaction(database):
+        for (name,) in execute(
+            f"SELECT name FROM main.sqlite_master WHERE type = 'table' AND {_OWN_TABLES}"
+        ).fetchall():
+            execute(f"DROP TABLE main.{name}")
+        query = f"SELECT type, name, sql FROM today.sqlite_master WHERE {_OWN_TABLES} ORDER BY type DESC"
+        for kind, name, statement in execute(query).fetchall():
+            execute(statement)
+            if kind == "table":
+                execute(f"INSERT INTO main.{name} SELECT * FROM today.{name}")
+                execute("DELETE FROM main.sqlite_sequence WHERE name = ?", (name,))
+                execute("INSERT INTO main.sqlite_sequence SELECT * FROM today.sqlite_sequence WHERE name = ?", (name,))
+        skip_sent_history(database)
+        execute(f"PRAGMA main.user_version = {execute('PRAGMA today.user_version').fetchone()[0] + 1}")
+        tables.write_origin(database, origin)
+
+
+def _delete(file: Path) -> None:
+    for part in sorted(file.parent.glob(f"{file.name}*"), reverse=True):
+        part.unlink()

@@ -1,0 +1,70 @@
+"""The history and the outside events in backups and restore points."""
+
+import shutil
+
+import pytest
+from tests.backup.store import PATIENT_AT_STOP, back_up, note_time, restart
+from tests.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
+from tests.view.receiver import Receiver
+from tests.view.settings import OPTIONS, change, finish_order, list_exported, read_past
+
+pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]
+
+
+def add_past(node, client, name):
+    key = finish_order(client)
+    send(client, event(name))
+    assert node.request("/snapshot", "POST")[0] == 200
+    return key
+
+
+def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, monkeypatch):
+    monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
+    with receiver, NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
+        node.deploy()
+        change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})
+        oldest, *_ = [add_past(node, client, number) for number in range(3)]
+        wait_until(lambda: list_exported(receiver))
+        assert back_up(node, 1) == "done"
+        finish_order(client)
+        send(client, event("in the second segment"))
+        backed_up = read_past(client)
+        assert (back_up(node, 2), prefix.manifest(2)["archive"]["segments"]) == ("done", 2)
+        last = add_past(node, client, "later")
+        today = read_past(client)
+        wait_until(lambda: f"{last}-completed" in [it for _, it in list_exported(receiver)])
+
+        restart(node, *OPTIONS, *prefix.restoring(2))
+        assert read_past(client) == [backed_up[0], today[1]]
+        new = finish_order(client)
+        wait_until(lambda: f"{new}-completed" in [it for _, it in list_exported(receiver)])
+        assert len({source for source, it in list_exported(receiver) if it == f"{oldest}-completed"}) == 1
+
+        restart(node, *OPTIONS, *prefix.options, "--data-epoch", "0")
+        assert read_past(client) == today
+
+        node.stop()
+        shutil.rmtree(node.folder)
+        node.options = *OPTIONS, *prefix.restoring(2)
+        node.start()
+        assert read_past(client) == backed_up
+        assert "ERROR" not in node.errors
+
+
+def test_a_time_gets_the_history_and_the_events_up_to_it(tmp_path, prefix):
+    options = *OPTIONS, *prefix.options, "--archive-interval", "60"
+    with NodeProcess(tmp_path / "data", *options, program=PATIENT_AT_STOP) as node, ViewClient(node.port) as client:
+        node.wait_until(prefix.points)
+        node.deploy()
+        add_past(node, client, "before")
+        past, moment = read_past(client), note_time()
+        add_past(node, client, "after")
+        node.stop()
+    with (
+        NodeProcess(tmp_path / "empty", *OPTIONS, *prefix.restoring_time(moment)) as node,
+        ViewClient(node.port) as client,
+    ):
+        assert read_past(client) == past

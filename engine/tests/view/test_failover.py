@@ -1,0 +1,117 @@
+"""Another node's view takes over with all that was acknowledged, and a node without files copies them."""
+
+import shutil
+from contextlib import ExitStack
+
+import pytest
+from tests.backup.store import with_limit
+from tests.cluster.client import wait_until
+from tests.cluster.nodes import Cluster
+from tests.node.process import ONE_TASK
+from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
+from tests.view.receiver import Receiver
+from tests.view.settings import (
+    OPTIONS,
+    change,
+    finish_order,
+    list_exported,
+    raise_incident,
+    read_files,
+    read_past,
+    set_up,
+)
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
+
+SHORT_EVENT_LOG = with_limit("node.event_log", "KEPT_BYTES", 0)
+
+
+@pytest.fixture
+def receiver(tmp_path, monkeypatch):
+    with Receiver(tmp_path) as receiver:
+        monkeypatch.setenv("SSL_CERT_FILE", str(receiver.certificate))
+        yield receiver
+
+
+@pytest.fixture
+def cluster(tmp_path, receiver):
+    with Cluster(tmp_path, *OPTIONS, partitions=1, program=SHORT_EVENT_LOG) as cluster:
+        cluster.deploy(ONE_TASK)
+        yield cluster
+
+
+@pytest.fixture
+def connect(cluster):
+    with ExitStack() as stack:
+        yield lambda node_id: stack.enter_context(ViewClient(cluster.nodes[node_id].port, retries=True))
+
+
+def wait_for_views(cluster):
+    """Return the active view's node, once all views are current."""
+
+    def agree():
+        states = {(it["view"], it["view_node"]) for it in (node.status() for node in cluster.running.values())}
+        return [it for it in cluster.running if states == {("current", it)}]
+
+    return cluster.wait_until(agree)[0]
+
+
+def lose(cluster, node_id):
+    cluster.kill_machine(node_id)
+    shutil.rmtree(cluster.nodes[node_id].folder)
+
+
+def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(cluster, connect, receiver):
+    def list_messages(reason):
+        alerts = [(it["type"], it["data"]["alert"]) for it in receiver.verify("/hook", hook["secret"])]
+        return {(kind, it["id"], it["stall"]["summary"]) for kind, it in alerts if it["stall"]["reason"] == reason}
+
+    first = wait_for_views(cluster)
+    client = connect(other := (first + 1) % 3)
+    set_up(client, cluster.nodes[other].port)
+    hook = change(client, "POST", "webhooks", url=receiver.url("/hook"), reasons=["incident", "node_down"])
+    change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})
+    # The logs lose these, so that only the views' files have them.
+    send(client, event("old"))
+    old = finish_order(client)
+    for _ in range(2):
+        finish_order(client)
+        cluster.take_snapshots()
+    receiver.statuses["/hook"] = [503] * 100
+    key = raise_incident(client, "Card declined")
+    pending = wait_until(lambda: client.ask("deliveries", webhook=hook["id"])["items"])[0]
+    receiver.statuses["/export"] = [503] * 100
+    unsent = finish_order(client)
+    send(client, event("new"))
+    past, files = read_past(client), read_files(cluster.nodes[first])
+    # The real instance comes last, when the node is gone.
+    keys = [*range(2**51 + 10**6, 2**51 + 10**6 + 400), key]
+    repair = change(client, "POST", "repairs", action={"type": "cancel"}, instances=keys)["id"]
+
+    lose(cluster, first)
+    (source,) = {source for source, _ in list_exported(receiver)}
+    receiver.requests.clear()
+    receiver.statuses.clear()
+
+    assert read_past(client) == past
+    assert read_files(cluster.nodes[wait_for_views(cluster)]) == files
+    wait_until(lambda: client.ask(f"repairs/{repair}")["state"] == "done")
+    assert client.ask(f"instances/{key}")["state"] == "canceled"
+    wait_until(lambda: (source, f"{unsent}-completed") in list_exported(receiver))
+    wait_until(lambda: pending["message_id"] in [it.headers.get("webhook-id") for it in receiver.requests])
+    raise_incident(client, "Timeout at bank")
+    send(client, event("meanwhile"))
+    wait_until(lambda: f"Node {first} is down" in [summary for *_, summary in list_messages("node_down")])
+    wait_until(
+        lambda: sorted(kind for kind, *_ in list_messages("incident")) == ["alert.closed", *["alert.opened"] * 2]
+    )
+
+    past = read_past(client)
+    cluster.start(first, program=SHORT_EVENT_LOG)
+    second = wait_for_views(cluster)
+    assert "view_copied" in cluster.nodes[first].errors
+    lose(cluster, second)
+    client = connect(min(cluster.running))
+    assert read_past(client) == past
+    assert not client.ask(f"instances/{old}")["is_partial"]
