@@ -81,12 +81,24 @@ setup-%:
 check: setup-check ## Check formatting, lint, types, import contracts, workflows, migrations and the manual
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync check-types check-migrations check-engine-types check-manual check-structure
+
+.PHONY: check-types check-engine-types check-structure check-migrations check-manual
+check-types:
 	$(EMBEDDED) detached -- $(BIN)/mypy
+
+check-engine-types:
 	cd engine && ../$(BIN)/mypy
+
+check-structure:
 	PYTHONPATH=engine $(BIN)/lint-imports
 	$(BIN)/actionlint .github/workflows/*.yml
+
+check-migrations:
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
 	$(PYTEST) --quiet tests/architecture/test_migrations.py
+
+check-manual:
 	$(MANUAL) --check
 
 docs: setup-development ## Generate docs/reference from the code, and build the manual's site into build/manual/site
