@@ -21,6 +21,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import yaml
+from urllib3.util import wait_for_read
 
 HANG_SECONDS = 120.0
 HOP_BY_HOP = frozenset({"connection", "transfer-encoding", "content-length", "host", "accept-encoding"})
@@ -144,17 +145,22 @@ class ProxyHandler(BaseHTTPRequestHandler):
     """Handles one client connection."""
 
     protocol_version = "HTTP/1.1"
+    # Otherwise each body waits 40 ms for the client to acknowledge the headers.
+    disable_nagle_algorithm = True
     server: Proxy
     current_request: ProxiedRequest
 
     def setup(self) -> None:
         """Register the connection."""
         super().setup()
+        # It connects on demand, and is kept: a TLS handshake costs more than most requests.
+        self._upstream = http.client.HTTPSConnection(self.server.host, timeout=HANG_SECONDS, context=self.server.trust)
         self.server.handlers.add(self)
 
     def finish(self) -> None:
         """Unregister the connection and flush it, unless the client has disconnected."""
         self.server.handlers.discard(self)
+        self._upstream.close()
         with suppress(OSError):
             super().finish()
 
@@ -172,15 +178,20 @@ class ProxyHandler(BaseHTTPRequestHandler):
     @contextmanager
     def upstream(self) -> Iterator[http.client.HTTPResponse]:
         """Send the request upstream and keep the response open."""
-        connection = http.client.HTTPSConnection(self.server.host, timeout=HANG_SECONDS, context=self.server.trust)
+        connection, response = self._upstream, None
+        # An idle connection is readable only if the API server has closed it.
+        if connection.sock and wait_for_read(connection.sock, timeout=0):
+            connection.close()
         headers = {name: value for name, value in self.headers.items() if name.lower() not in HOP_BY_HOP}
         try:
             connection.request(
                 self.current_request.method, self.current_request.path, self.current_request.body or None, headers
             )
-            yield connection.getresponse()
+            response = connection.getresponse()
+            yield response
         finally:
-            connection.close()
+            if response is None or not response.isclosed():
+                connection.close()
 
     def fetch(self) -> ProxiedResponse:
         """Send the request upstream and return the complete response."""
