@@ -17,6 +17,8 @@ from typing import Any
 
 import pytest
 
+from tests.polling import back_off
+
 VARIABLE = "TESTBED_KUBECONFIG"
 MARKER = ("-n", "kube-system", "get", "configmap", "flowplane-testbed", "-o", "json")
 # Longer than any `--timeout` passed to kubectl.
@@ -130,7 +132,8 @@ def eventually(condition: Callable[[], bool], *, seconds: float = 120) -> bool:
     Raises:
         KubectlError: the last attempt failed.
     """
-    deadline = time.monotonic() + seconds
+    started = time.monotonic()
+    deadline = started + seconds
     while True:
         try:
             if condition():
@@ -140,4 +143,4 @@ def eventually(condition: Callable[[], bool], *, seconds: float = 120) -> bool:
         except KubectlError:
             if time.monotonic() > deadline:
                 raise
-        time.sleep(0.3)
+        back_off(started, 0.3)

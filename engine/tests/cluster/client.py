@@ -8,19 +8,19 @@ from itertools import count
 import grpc
 import psutil
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.node.process import ONE_TASK
+from tests.node.process import ONE_TASK, back_off
 
 RETRIED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED}
 
 
 def wait_until(condition, explain=str, seconds=200):
     """Return the condition's first true result."""
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
+    started = time.monotonic()
+    while time.monotonic() < started + seconds:
         with suppress(OSError):
             if result := condition():
                 return result
-        time.sleep(0.05)
+        back_off(started, 0.05)
     raise AssertionError(f"Timed out. {explain()}")
 
 

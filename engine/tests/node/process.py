@@ -30,6 +30,11 @@ def run_command(*options):
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)
 
 
+def back_off(waiting_since, min_seconds):
+    """Sleep for longer as a wait goes on, because each poll takes CPU time from the work that it waits for."""
+    time.sleep(min(min_seconds + (time.monotonic() - waiting_since) / 10, 0.25))
+
+
 def suspend(server):
     """Stop a process, and wait for all its threads. On a busy machine, some go on working after the signal."""
 
@@ -137,15 +142,15 @@ class NodeProcess(NodeQueries):
         self.wait_until(lambda: self.request("/readyz")[0] == 200)
 
     def wait_until(self, condition, seconds=60):
-        deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
+        started = time.monotonic()
+        while time.monotonic() < started + seconds:
             try:
                 if condition():
                     return
             except OSError:
                 pass
             assert self.process.poll() is None, self.errors
-            time.sleep(0.01)
+            back_off(started, 0.01)
         raise AssertionError(f"Timed out waiting for the node: {self.errors}")
 
     @property

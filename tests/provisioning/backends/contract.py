@@ -15,6 +15,7 @@ from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.executor import execute
 from provisioning.planner import next_action
+from tests.polling import back_off
 
 # For conditions that take a few seconds in an idle region.
 TIMEOUT_SECONDS = 180.0
@@ -25,14 +26,14 @@ T = TypeVar("T")
 
 def with_retries(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
     """Call a backend and retry on `Temporary`, as the reconciler does."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
+    started = time.monotonic()
     while True:
         try:
             return call(*arguments, **named)
         except Temporary as error:
-            if isinstance(error, Fenced) or time.monotonic() > deadline:
+            if isinstance(error, Fenced) or time.monotonic() > started + TIMEOUT_SECONDS:
                 raise
-        time.sleep(0.1)
+        back_off(started, 0.1)
 
 
 def await_observed(

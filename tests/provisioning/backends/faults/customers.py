@@ -20,6 +20,7 @@ from provisioning.models import Region as RegionRow
 from provisioning.services import ReconcileResult
 from tests.engine_releases import CURRENT_RELEASE
 from tests.factories import Person, make_person
+from tests.polling import back_off
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.faults.region import DirectRegion
 from tests.provisioning.conftest import cluster_request
@@ -119,13 +120,16 @@ class Customers:
 
 
 def reconciliations(cluster: Cluster, seconds: float = TIMEOUT_SECONDS) -> Iterator[ReconcileResult]:
-    """Reconcile a cluster repeatedly and yield each result. Pause briefly if no action was executed."""
-    timer, deadline = threading.Event(), time.monotonic() + seconds
+    """Reconcile a cluster repeatedly and yield each result. Pause unless a new action was executed."""
+    waiting_since, previous = time.monotonic(), None
+    deadline = waiting_since + seconds
     while time.monotonic() < deadline:
         result = reconcile_next(cluster.pk)
         yield result
-        if not result.executed:
-            timer.wait(PAUSE_SECONDS)
+        if result.executed and result.action != previous:
+            waiting_since, previous = time.monotonic(), result.action
+        else:
+            back_off(waiting_since, PAUSE_SECONDS)
     raise AssertionError(f"the cluster did not converge: {result}")
 
 
