@@ -64,6 +64,8 @@ def parts_of(migration: Migration, state: ProjectState, connection: BaseDatabase
 
     The connection must be outside a transaction, or Django refuses to build an index concurrently.
     """
+    # Copies of a state share its rendered models. Otherwise each copy would render all of them again.
+    _ = state.apps
     state = state.clone()
     return [
         part for operation in migration.operations for part in _parts(operation, migration.app_label, state, connection)

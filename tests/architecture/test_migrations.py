@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import cache
 from typing import Any
 
 import pytest
@@ -23,6 +24,7 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.base.schema import BaseDatabaseSchemaEditor
 from django.db.migrations.loader import MigrationLoader
 from django.db.migrations.operations.base import Operation
+from django.db.migrations.state import ProjectState
 from django.db.models import Q
 from django.db.models.functions import Now
 
@@ -69,12 +71,16 @@ def test_every_migration_leaves_the_previous_release_working(
     assert not violations, "\n\n".join(["These migrations would break the running release:", *violations])
 
 
+@cache
+def latest_state() -> ProjectState:
+    """Return the models after all migrations. The linter changes only copies of them."""
+    return MigrationLoader(None).project_state()
+
+
 def lint(database: BaseDatabaseWrapper, *operations: Operation, **attributes: Any) -> list[str]:
     """Return the linter's messages for a provisioning migration with these operations."""
     migration_class = type("Migration", (migrations.Migration,), {"operations": list(operations), **attributes})
-    return lint_migration(
-        migration_class("0099_throwaway", "provisioning"), MigrationLoader(None).project_state(), database
-    )
+    return lint_migration(migration_class("0099_throwaway", "provisioning"), latest_state(), database)
 
 
 def codes(messages: list[str]) -> set[str]:

@@ -142,7 +142,7 @@ def render(
     """Return the rendered objects."""
     result = run_helm(helm, "template", release, str(chart), "--namespace", namespace, values=values)
     assert result.returncode == 0, result.stderr
-    return [obj for obj in yaml.safe_load_all(result.stdout) if obj]
+    return [obj for obj in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if obj]
 
 
 def find_ignored_values(helm: str, chart: Path, values: Values) -> list[str]:
