@@ -76,9 +76,18 @@ class Pausable(Tagged):
     is_paused: NotRequired[bool]
 
 
+class Gap(TypedDict):
+    """A period of which the view lacks data. Counts leave it out, and a time in it may be later than the true one."""
+
+    kind: Annotated[str, about("`history`, or `events` for outside events.")]
+    since_at: Annotated[datetime | None, about("Null if nothing earlier is known.")]
+    until_at: datetime
+
+
 class Freshness(TypedDict):
     """How far the view has read the log."""
 
     state: str
     as_of: datetime | None
     age_ms: int | None
+    gaps: NotRequired[list[Gap]]

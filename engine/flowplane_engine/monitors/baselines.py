@@ -11,6 +11,9 @@ from flowplane_engine.support.times import HOUR, MINUTE
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Callable
+
+    from flowplane_engine.projection.gaps import Gap
 
 _MIN_ENDS: Final = 5
 _MIN_SHARE_OF_ENDS: Final = 0.25
@@ -38,7 +41,8 @@ class ActivityBaseline(NamedTuple):
 class ActivityBaselines:
     """The baselines of one monitor's activities."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, list_gaps: Callable[[], list[Gap]]) -> None:
+        self._list_gaps = list_gaps
         self._database = database
         self._known: dict[int, ActivityBaseline] = {}
         self._since = 0
@@ -54,7 +58,10 @@ class ActivityBaselines:
 
     def _read(self, activity: int, now: int) -> ActivityBaseline:
         slots = self._database.execute(_SLOTS, (activity, (now - PAST_MS) // HOUR, now // HOUR)).fetchall()
-        if (baseline := learn_baseline([slot[:4] for slot in slots], now, is_done_by_people=False)) is None:
+        # A wait across a gap may have been several, whose steps are missing.
+        gaps = self._list_gaps()
+        slots = [slot for slot in slots if not any(slot[3] - slot[2] < gap.until < slot[3] for gap in gaps)]
+        if (baseline := learn_baseline([slot[:4] for slot in slots], now, gaps, is_done_by_people=False)) is None:
             return ActivityBaseline(None, self._have_stopped(activity, 0, now + 1, _MIN_ENDS))
         # Only the time before the middle of the waits that have ended counts. Stuck cases do not move that middle, so
         # an outage would have to outlast it to look like an end.

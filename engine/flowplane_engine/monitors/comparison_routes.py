@@ -17,12 +17,15 @@ from flowplane_engine.monitors.comparison import schemas
 from flowplane_engine.monitors.comparison.comparisons import StoredModel, is_installed
 from flowplane_engine.monitors.comparison.job import Cases, Variant
 from flowplane_engine.monitors.graph import read_totals
+from flowplane_engine.monitors.partial_cases import count_partial_cases
 from flowplane_engine.monitors.routes import MonitorRequest, find_tracker
 from flowplane_engine.monitors.tables import split_numbers
 from flowplane_engine.queries.request import not_found, writing
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
+    import sqlite3
+
     from flowplane_engine.monitors.tracker import Tracker
 
 _MAX_MODEL_BYTES: Final = 1024 * 1024
@@ -101,7 +104,7 @@ def get_comparison(request: MonitorRequest) -> schemas.Comparison:
         return _report("no_model", _NO_MODEL, None)
     if not is_installed():
         return _report("not_installed", _NOT_INSTALLED, comparison.model)
-    is_current = comparisons.refresh(comparison, _read_cases(tracker, request.now), request.now)
+    is_current = comparisons.refresh(comparison, read_cases(tracker, request.database, request.now), request.now)
     if comparison.outcome is None:
         return _report("computing", _COMPUTING, comparison.model)
     if comparison.outcome.result is None:
@@ -123,7 +126,8 @@ def _describe(model: StoredModel) -> schemas.Model:
     }
 
 
-def _read_cases(tracker: Tracker, now: int) -> Cases:
+def read_cases(tracker: Tracker, history: sqlite3.Connection, now: int) -> Cases:
+    """Return what to compare, without the cases that may lack steps."""
     monitor, activities = tracker.monitor, tracker.read_names().activities
     ends = {number for number, it in activities.items() if tracker.stalls.is_end(monitor, number, it, now)}
     variants = []
@@ -132,5 +136,11 @@ def _read_cases(tracker: Tracker, now: int) -> Cases:
         # A learned end may be one that other cases pass early on.
         has_ended = not ends.isdisjoint(steps if monitor.end_activities else steps[-1:])
         variants.append(Variant(str(variant_id), list(map(str, steps)), count, has_ended))
+    partial, after_gap = count_partial_cases(tracker, history, [int(it.id) for it in variants if not it.has_ended])
+    whole = [
+        Variant(it.id, it.activities, count, it.has_ended, after_gap[int(it.id)])
+        for it in variants
+        if (count := it.case_count - partial[int(it.id)])
+    ]
     named = {str(number): activity for number, activity in activities.items()}
-    return Cases(named, variants, read_totals(tracker, now)["case_count"])
+    return Cases(named, whole, read_totals(tracker, now)["case_count"], partial.total())

@@ -15,9 +15,12 @@ from flowplane_engine.stalls.stall import Place, Reason, Stall
 from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.monitors.cases import Cases
     from flowplane_engine.monitors.definition import Monitor
     from flowplane_engine.monitors.names import Activity
+    from flowplane_engine.projection.gaps import Gap
     from flowplane_engine.stalls.baselines import Baseline
     from flowplane_engine.stalls.finder import StallFinder
 
@@ -36,17 +39,20 @@ WHERE last_activity = ? AND last_at >= ? AND last_at < ? AND NOT is_truncated
 _UNMARK: Final = """
 DELETE FROM stuck_cases WHERE monitor = ?
     AND number IN (SELECT case_number FROM json_each(?) CROSS JOIN monitor_steps ON instance = value)"""
+# A case that was not yet overdue when a gap began has probably gone on in it.
+_UNMARK_UNKNOWN: Final = "DELETE FROM stuck_cases WHERE monitor = ? AND activity = ? AND since BETWEEN ? AND ?"
 _SUMMARIZE: Final = "SELECT activity, count(*), min(since) FROM stuck_cases WHERE monitor = ? GROUP BY 1"
 
 
 class CaseStalls:
     """Finds one monitor's stalls, and lists their cases in the table `stuck_cases`."""
 
-    def __init__(self, cases: Cases, in_engine: StallFinder) -> None:
+    def __init__(self, cases: Cases, in_engine: StallFinder, list_gaps: Callable[[], list[Gap]]) -> None:
+        self._list_gaps = list_gaps
         self._database = cases.database
         self._number = cases.monitor
         self._in_engine = in_engine
-        self._baselines = ActivityBaselines(cases.database)
+        self._baselines = ActivityBaselines(cases.database, list_gaps)
         self._stalls: dict[int, Stall] = {}
         self._found_at = 0
         self._rest_ms = 0.0
@@ -73,6 +79,8 @@ class CaseStalls:
 
     def _search(self, monitor: Monitor, now: int) -> dict[int, Stall]:
         activities, baselines = Names(self._database, self._number).activities, {}
+        # A monitor keeps the steps that it had read before a rebuild.
+        gaps = [gap for gap in self._list_gaps() if gap.since or monitor.created_at >= gap.until]
         for number, activity in activities.items():
             has_waiting = self._database.execute(_HAS_WAITING, (number, now - MIN_WAIT_MS)).fetchone()
             if not has_waiting or self.is_end(monitor, number, activity, now):
@@ -84,6 +92,10 @@ class CaseStalls:
                 )
                 if self._database.execute(_MARK, (number, cutoff - _REPORTED_MS, cutoff, _to_json(ends))).rowcount:
                     baselines[number] = baseline
+                    unknown = [
+                        (self._number, number, baseline.find_cutoff(it.since, baseline.limit), it.until) for it in gaps
+                    ]
+                    self._database.executemany(_UNMARK_UNKNOWN, unknown)
         if baselines and monitor.processes:
             self._database.execute(_UNMARK, (self._number, _to_json(self._in_engine.list_instances(now))))
         return {

@@ -9,6 +9,7 @@ from flowplane_engine.monitors.engine_steps import EngineSteps
 from flowplane_engine.monitors.event_steps import EVENTS_AT_ONCE, EventSteps
 from flowplane_engine.monitors.names import Names
 from flowplane_engine.monitors.stalls import CaseStalls
+from flowplane_engine.projection.gaps import Gap, list_gaps
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors.definition import Monitor
@@ -31,10 +32,11 @@ class Tracker:
         self.number = number
         self.database = around.events.database
         self.cases = cases = Cases(self.database, number)
-        self.stalls = CaseStalls(cases, around.stalls)
+        self.stalls = CaseStalls(cases, around.stalls, self.list_gaps)
         self.engine_steps = EngineSteps(monitor, cases, around.database, around.follower) if monitor.processes else None
         self._event_steps = EventSteps(monitor, cases, around.events, around.own_source)
         self._events = around.events
+        self._history = around.database
         self._has_caught_up = False
 
     @property
@@ -70,6 +72,13 @@ class Tracker:
         """Catch up if one step may be enough, so that whoever has just sent an event finds it."""
         if self.pending_count <= EVENTS_AT_ONCE:
             self.work()
+
+    def list_gaps(self) -> list[Gap]:
+        """Return the gaps in what the monitor reads."""
+        gaps = list_gaps(self._history, "history") if self.monitor.processes else []
+        if self.monitor.takes_events:
+            gaps += list_gaps(self._history, "events")
+        return gaps
 
     def read_names(self) -> Names:
         """Return the activities and systems."""

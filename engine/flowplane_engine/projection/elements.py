@@ -12,6 +12,7 @@ from flowplane_engine.core.documents import split
 from flowplane_engine.projection.aggregates import Aggregates, Change
 from flowplane_engine.projection.definitions import Definitions, Role
 from flowplane_engine.projection.end_order import EndOrder
+from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
 from flowplane_engine.projection.traces import Traces
 
@@ -42,6 +43,7 @@ class Elements:
     def __init__(self, database: sqlite3.Connection, partition: int) -> None:
         self.now = 0
         self.is_restoring = False
+        self.gaps = list_gaps(database, "history")
         self.aggregates = Aggregates()
         self.definitions = Definitions(database)
         self.traces = Traces(database)
@@ -77,8 +79,13 @@ class Elements:
     def end_batch(self) -> None:
         """Count the waits that an event has interrupted. They are part of an element's usual past."""
         for step, since in self._interrupted:
-            self.aggregates.add_wait(step, since, self.now)
+            self._add_wait(step, since)
         self._interrupted.clear()
+
+    def _add_wait(self, step: int, since: int) -> None:
+        # A wait that began in a gap was longer than it seems.
+        if not (self.gaps and overlaps(self.gaps, since, since)):
+            self.aggregates.add_wait(step, since, self.now)
 
     def _remember(self, key: int, instance: int, step: int) -> tuple[int, int]:
         if len(self._places) >= _MAX_CACHED:
@@ -136,7 +143,7 @@ class Elements:
             if ending.rowcount:
                 self.aggregates.count(Change.RESOLVED, step.process_id, now, ending.rowcount)
         elif not is_terminated:
-            self.aggregates.add_wait(step_id, since, now)
+            self._add_wait(step_id, since)
         elif step.role != Role.PROCESS:
             self._interrupted.append((step_id, since))
         state = "terminated" if is_terminated else "completed"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Iterable
 
 GapKind = Literal["history", "events"]
 # Of each kind. Beyond it the two nearest gaps become one, so nothing that is unknown ever counts as known.
@@ -14,7 +15,7 @@ MAX_GAPS: Final = 50
 
 
 class Gap(NamedTuple):
-    """A period, including both ends. `since` is 0 if its start is not known."""
+    """The time after `since`, which is 0 if it is not known, up to and including `until`."""
 
     since: int
     until: int
@@ -41,3 +42,13 @@ def add_gap(database: sqlite3.Connection, kind: GapKind, since: int, until: int)
 def list_gaps(database: sqlite3.Connection, kind: GapKind) -> list[Gap]:
     """Return the gaps of a kind, the oldest first."""
     return [Gap(*row) for row in database.execute("SELECT since, until FROM gaps WHERE kind = ? ORDER BY 1", (kind,))]
+
+
+def overlaps(gaps: Iterable[Gap], since: int, until: int) -> bool:
+    """Return whether a part of this period is unknown. A time within a gap may be a snapshot's, not the true one."""
+    return any(since <= gap.until and until > gap.since for gap in gaps)
+
+
+def find_known_since(gaps: Iterable[Gap]) -> int:
+    """Return the time after which nothing is missing."""
+    return max((gap.until for gap in gaps), default=0)

@@ -9,8 +9,26 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.projection.gaps import MAX_GAPS
+
 if TYPE_CHECKING:
     import sqlite3
+
+# Release 1.6.0 stored no gaps, but a snapshot has left its time: as the start of instances without a start event, as
+# the end of what it lacked, or as the last position's. The gap began after the partition's last start before that.
+_FIND_EARLIER_GAPS: Final = f"""
+INSERT INTO gaps SELECT DISTINCT 'history', coalesce((
+    SELECT max(started_at) FROM instances WHERE started_at < until
+        AND key BETWEEN part << {PARTITION_SHIFT} AND (part + 1) << {PARTITION_SHIFT}
+), 0), until FROM (
+    SELECT key >> {PARTITION_SHIFT} AS part, started_at AS until FROM instances i WHERE is_partial = 1 AND NOT EXISTS (
+        SELECT 1 FROM elements e CROSS JOIN steps s ON s.id = e.step WHERE e.instance = i.key AND s.kind = 'startEvent')
+    UNION SELECT i.key >> {PARTITION_SHIFT}, e.ended_at FROM instances i CROSS JOIN elements e ON e.instance = i.key
+        WHERE i.is_partial AND e.state = 'unknown'
+    UNION SELECT id, time FROM partitions WHERE position AND NOT checksum AND EXISTS (SELECT 1 FROM definitions)
+    ORDER BY 2 DESC LIMIT {MAX_GAPS}
+)"""
 
 
 @dataclass(frozen=True)
@@ -37,6 +55,7 @@ MIGRATIONS: Final = {
         statements=(
             "CREATE TABLE IF NOT EXISTS gaps (kind TEXT, since INT, until INT)",
             "DELETE FROM gaps WHERE kind = 'history'",
+            _FIND_EARLIER_GAPS,
         )
     ),
 }

@@ -11,6 +11,7 @@ from flowplane_engine.core.snapshot_rows import read_tables
 from flowplane_engine.projection.aggregates import Aggregates
 from flowplane_engine.projection.database import key_range, transaction
 from flowplane_engine.projection.elements import Elements
+from flowplane_engine.projection.gaps import add_gap, list_gaps
 from flowplane_engine.projection.waits import Waits
 
 if TYPE_CHECKING:
@@ -67,7 +68,7 @@ class Projection:
             self._store_position(position, checksum)
 
     def restore(self, state: memoryview, position: int) -> Iterator[None]:
-        """Continue from a snapshot, and keep what the tables know of the past. Yields between transactions.
+        """Continue from a snapshot, keep the known past, and store the rest as a gap. Yields between transactions.
 
         The position changes last, and a repetition does no harm.
 
@@ -77,12 +78,16 @@ class Projection:
         tables, database = read_tables(state), self._database
         if tables.now < self._elements.now:
             raise OtherLog
-        events = list_events(tables)
+        events, known_until = list_events(tables), self._elements.now
+        low, high = key_range(self._partition)
         self._elements.now, self._elements.is_restoring = tables.now, True
         database.executescript("DROP TABLE IF EXISTS restored; CREATE TABLE restored (key INTEGER PRIMARY KEY);")
         # Until the end, the tables match no position of the log. A restart must not continue from the old one.
         with transaction(database):
             self._store_position(-1, 0)
+            if tables.last_key > low:
+                add_gap(database, "history", known_until, tables.now)
+        self._elements.gaps = list_gaps(database, "history")
         while some := _take_some(events):
             with transaction(database):
                 self._apply(some)
@@ -93,7 +98,6 @@ class Projection:
             "SELECT 1 FROM restored CROSS JOIN instances USING (key) WHERE state != 'active'"
         ).fetchone():
             raise OtherLog
-        low, high = key_range(self._partition)
         missing = "+key BETWEEN :low AND :high AND key NOT IN restored"
         with transaction(database):
             for statement in _END_MISSING:

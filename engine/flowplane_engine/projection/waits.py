@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core import events as e
 from flowplane_engine.projection.aggregates import Change
 from flowplane_engine.projection.database import key_range
+from flowplane_engine.projection.gaps import list_gaps
 
 if TYPE_CHECKING:
     import sqlite3
@@ -25,6 +26,7 @@ _FORGET_FUTURE: Final = (
     "UPDATE presence SET until = ?1 WHERE until > ?1",
     "DELETE FROM pace WHERE slot > ?1",
     "DELETE FROM activity WHERE minute > ?1",
+    "UPDATE gaps SET since = min(since, ?1), until = ?1 WHERE until > ?1",
 )
 
 
@@ -32,6 +34,7 @@ class Waits:
     """Writes the tables `waits`, `incidents`, `messages` and `topics`."""
 
     def __init__(self, database: sqlite3.Connection, elements: Elements, partition: int) -> None:
+        self._database = database
         self._execute = database.execute
         self._elements = elements
         self._keys = key_range(partition)
@@ -136,6 +139,7 @@ class Waits:
         # These times were wrong, and nothing would be overdue until they have come.
         for statement in _FORGET_FUTURE:
             self._execute(statement, (self._elements.now,))
+        self._elements.gaps = list_gaps(self._database, "history")
 
     # Incidents --------------------------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.projection.gaps import Gap, list_gaps
 from flowplane_engine.stalls.calendar import Calendar
 from flowplane_engine.stalls.stall import count_of
 from flowplane_engine.support.times import MINUTE, describe_duration
@@ -91,11 +92,12 @@ class Baselines:
     def _read(self, place: Place, now: int) -> Baseline | None:
         query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
-        return learn_baseline(self._database.execute(query).fetchall(), now, is_done_by_people=role == "user_task")
+        slots, gaps = self._database.execute(query).fetchall(), list_gaps(self._database, "history")
+        return learn_baseline(slots, now, gaps, is_done_by_people=role == "user_task")
 
 
 def learn_baseline(
-    slots: Sequence[tuple[int, float, int, int]], now: int, *, is_done_by_people: bool
+    slots: Sequence[tuple[int, float, int, int]], now: int, gaps: Sequence[Gap] = (), *, is_done_by_people: bool
 ) -> Baseline | None:
     """Return the baseline of some waits, or None if they are too few.
 
@@ -106,7 +108,7 @@ def learn_baseline(
         return None
     waits = sorted(((ended_at - longest, ended_at) for *_, longest, ended_at in slots), key=lambda wait: wait[1])
     typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
-    calendar = Calendar.learn((until for _, until in waits), now)
+    calendar = Calendar.learn((until for _, until in waits), now, gaps)
     # A machine that only gets work by day would also do it at night.
     if calendar is not None and not is_done_by_people and not has_paused(calendar, waits):
         calendar = None

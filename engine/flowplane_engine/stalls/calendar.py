@@ -6,10 +6,11 @@ from collections import Counter
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.projection.gaps import Gap, overlaps
 from flowplane_engine.support.times import DAY, HOUR
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
 _WEEK: Final = 7 * DAY
 _MIN_NIGHT_HOURS: Final = 5
@@ -31,7 +32,7 @@ class Calendar:
         self._worked_before = [hours * HOUR for hours in accumulate(is_working, initial=0)]
 
     @classmethod
-    def learn(cls, times: Iterable[int], now: int) -> Calendar | None:
+    def learn(cls, times: Iterable[int], now: int, gaps: Sequence[Gap] = ()) -> Calendar | None:
         """Return the calendar of work that was done at these times, or None if it goes on around the clock."""
         hours = {time // HOUR for time in times}
         night = _find_night(hours)
@@ -42,8 +43,13 @@ class Calendar:
         days = {(hour - start) // 24 for hour in hours}
         if len(days) < _MIN_DAYS:
             return None
+        passed = [
+            day
+            for day in range(min(days), min(max(days), (now // HOUR - start) // 24))
+            if not overlaps(gaps, day * DAY + start * HOUR, (day + 1) * DAY + start * HOUR)
+        ]
         # In the east, the night before a day falls on the previous date of UTC.
-        free = _find_free_days(days, (now // HOUR - start) // 24, _SATURDAY - (start > 12))
+        free = _find_free_days(days, passed, _SATURDAY - (start > 12))
         return cls([hour % 24 not in night and (hour - start) // 24 % 7 not in free for hour in range(7 * 24)])
 
     @property
@@ -80,9 +86,9 @@ def _find_night(hours: set[int]) -> list[int]:
     return longest if len(longest) >= _MIN_NIGHT_HOURS and missing >= _MIN_MISSING_HOURS else []
 
 
-def _find_free_days(days: set[int], today: int, saturday: int) -> set[int]:
+def _find_free_days(days: set[int], passed_days: list[int], saturday: int) -> set[int]:
     """Return the days of the week without any work. A weekend is taken to be free until work has been seen on it."""
     worked = {day % 7 for day in days}
-    passed = Counter(day % 7 for day in range(min(days), min(max(days), today)))
+    passed = Counter(day % 7 for day in passed_days)
     weekend = {saturday % 7, (saturday + 1) % 7}
     return {day for day in range(7) if day not in worked and (passed[day] or day in weekend)}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS
 from flowplane_engine.stalls.error_messages import strip_frames
 from flowplane_engine.stalls.stall import Reason, Stall, Tokens, count_of, find_place
@@ -65,6 +66,9 @@ def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
 
 def _stands_still(database: sqlite3.Connection, now: int, place: Place, baseline: Baseline) -> bool:
     """Return whether a queue of jobs has stopped moving. Jobs that workers hold may take as long as any before."""
+    # Jobs that began or ended in a gap leave no trace in the baseline.
+    if overlaps(list_gaps(database, "history"), baseline.last_ended_at, now):
+        return False
     cutoff = baseline.find_cutoff(now, baseline.standstill_limit)
     # The baseline may be a minute old.
     if database.execute(

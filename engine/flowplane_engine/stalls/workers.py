@@ -6,6 +6,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.projection.aggregates import PRESENCE_MS
+from flowplane_engine.projection.gaps import Gap, find_known_since, list_gaps, overlaps
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS, find_limit, has_paused
 from flowplane_engine.stalls.calendar import Calendar
 from flowplane_engine.stalls.near_misses import find_similar_name
@@ -34,20 +35,24 @@ _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state
 
 def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Baselines) -> Iterator[Stall]:
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
+    gaps = list_gaps(database, "history")
     for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
         if now - since < MIN_WAIT_MS or database.execute(_IS_BUSY, (job_type, now)).fetchone():
             continue
         query = f"SELECT since, until FROM presence WHERE job_type = ? ORDER BY since DESC LIMIT {_MAX_PERIODS}"
         periods = database.execute(query, (job_type,)).fetchall()[::-1]
+        if periods:
+            # The worker may have stayed until the end of a gap.
+            periods[-1] = periods[-1][0], max(periods[-1][1], find_known_since(gaps))
         if periods and periods[-1][1] >= now - PRESENCE_MS:
             continue
         place = find_place(database, process_id, element_id)
         baseline = baselines.find(place, now)
         is_job_late = baseline is not None and since < baseline.find_cutoff(now, baseline.limit)
-        if is_job_late or (_is_absence_unusual(periods, now) if periods else now - since > _FIRST_WORKER_MS):
+        if is_job_late or (_is_absence_unusual(periods, now, gaps) if periods else now - since > _FIRST_WORKER_MS):
             tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)
-            last = f"for {describe_duration(now - periods[-1][1])}" if periods else "yet"
+            last = f"for {describe_duration(now - periods[-1][1])}" if periods else "lately" if gaps else "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
             idle = [] if periods else database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
@@ -58,15 +63,18 @@ def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Base
             yield Stall(Reason.NO_WORKER, summary, explanation, advice, count, since, job_type, place, tokens)
 
 
-def _is_absence_unusual(periods: list[tuple[int, int]], now: int) -> bool:
+def _is_absence_unusual(periods: list[tuple[int, int]], now: int, gaps: list[Gap]) -> bool:
     gone_at = periods[-1][1]
     absences = [(earlier[1], later[0]) for earlier, later in pairwise(periods)]
+    absences = [absence for absence in absences if not overlaps(gaps, *absence)]
     if now - gone_at < MIN_WAIT_MS:
         return False
     if not absences:
         # After a short visit, it may be a worker that comes by a schedule.
         return now - gone_at > MIN_WAIT_MS * 2 and gone_at - periods[0][0] > now - gone_at
-    calendar = Calendar.learn((time for since, until in periods for time in (*range(since, until, HOUR), until)), now)
+    calendar = Calendar.learn(
+        (time for since, until in periods for time in (*range(since, until, HOUR), until)), now, gaps
+    )
     if calendar is not None and has_paused(calendar, absences):
         limit = find_limit(calendar.measure(*absence) for absence in absences)
         return calendar.measure(gone_at, now) > max(limit, min(HOUR, calendar.working_day))

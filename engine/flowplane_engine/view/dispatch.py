@@ -19,6 +19,7 @@ from flowplane_engine.contract.routes import Route, match_path
 from flowplane_engine.contract.types import Freshness
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.projection.database import is_damage
+from flowplane_engine.queries.gaps import with_gaps
 from flowplane_engine.queries.request import FeatureRequest, not_found
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
@@ -77,7 +78,8 @@ def _describe_freshness(view: View) -> Freshness:
 
 
 def _describe_result(view: View, result: Json) -> Response:
-    if len(body := msgspec.json.encode(result | {"view": _describe_freshness(view)})) > _MAX_BYTES:
+    freshness = with_gaps(view.database, _describe_freshness(view))
+    if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
         raise Refused("The answer would be too large. Ask for fewer items with limit.")
     return Response(HTTPStatus.OK, body, etag=result.get("etag", ""))
 

@@ -16,6 +16,8 @@ class Variant(msgspec.Struct, frozen=True):
     activities: list[str]
     case_count: int
     has_ended: bool
+    # How many of them may have begun in a gap.
+    after_gap_count: int = 0
 
 
 class Cases(msgspec.Struct, frozen=True):
@@ -24,6 +26,8 @@ class Cases(msgspec.Struct, frozen=True):
     activities: dict[str, Activity]
     variants: list[Variant]
     case_count: int
+    # Those that may lack steps. The variants do not count them.
+    partial_count: int = 0
 
 
 class Job(msgspec.Struct, frozen=True):

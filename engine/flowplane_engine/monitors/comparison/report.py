@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+import msgspec
+
 from flowplane_engine.monitors.comparison.alignment import Aligner, NoWayToEnd, TooManyStates
 from flowplane_engine.monitors.comparison.matching import Matcher
 from flowplane_engine.monitors.comparison.model import Element, ModelError
@@ -62,6 +64,7 @@ def compare(model: Model, cases: Cases) -> _Json:
 class _Comparison:
     def __init__(self, model: Model, cases: Cases) -> None:
         self._model, self._cases = model, cases
+        self._partial_count = cases.partial_count
         matcher = Matcher(model.elements)
         self._elements = {key: _match(matcher, activity) for key, activity in cases.activities.items()}
         self._labels: dict[Element, list[str]] = defaultdict(list)
@@ -85,6 +88,7 @@ class _Comparison:
         return {
             "case_count": self._cases.case_count,
             "compared_count": compared,
+            "partial_count": self._partial_count,
             "running_count": _count(it.variant for it in findings if not it.variant.has_ended),
             "fitting_count": fitting,
             "fitting_share": fitting / compared if compared else None,
@@ -99,10 +103,21 @@ class _Comparison:
             if time.process_time() > deadline:
                 break
             with suppress(TooManyStates):
-                findings.append(self._align(variant))
+                findings.append(self._align(self._leave_out_partial(variant)))
         if self._cases.variants and not findings:
             raise TooManyStates
-        return findings
+        return [finding for finding in findings if finding.variant.case_count]
+
+    def _leave_out_partial(self, variant: Variant) -> Variant:
+        """Subtract the cases that appear after a gap in the middle of the model."""
+        first = [key for key in variant.activities if self._elements[key]][:1]
+        if not variant.after_gap_count:
+            return variant
+        alignment = self._running.align([*first, SO_FAR])
+        if not (alignment.skipped or alignment.unexpected):
+            return variant
+        self._partial_count += variant.after_gap_count
+        return msgspec.structs.replace(variant, case_count=variant.case_count - variant.after_gap_count)
 
     def _align(self, variant: Variant) -> _Finding:
         unknown = [key for key in variant.activities if self._is_unknown(key)]

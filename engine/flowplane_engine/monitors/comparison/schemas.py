@@ -1,7 +1,7 @@
 """The requests and responses about a monitor's model."""
 
 from datetime import datetime
-from typing import Annotated, TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 import msgspec
 
@@ -81,6 +81,7 @@ class ComparisonResult(TypedDict):
     is_current: bool
     case_count: int
     compared_count: int
+    partial_count: NotRequired[Annotated[int, about("The cases that are left out because they may lack steps.")]]
     running_count: int
     fitting_count: int
     fitting_share: float | None
