@@ -2,10 +2,12 @@
 
 import json
 import socket
+import sqlite3
 import subprocess
+import time
 import uuid
 from base64 import b64encode
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -120,6 +122,17 @@ class ViewEngine:
         assert response.ok, response.text
         self.wait_for_view()
         return response.json() if response.content else None
+
+    @contextmanager
+    def missing_history(self, seconds):
+        """Store the last seconds as a gap, which a real one takes megabytes of log to cause."""
+        now = int(time.time() * 1000)
+        with closing(sqlite3.connect(self._folder / "data/view/view.db", isolation_level=None)) as database:
+            database.execute("INSERT INTO gaps VALUES ('history', ?, ?)", (now - seconds * 1000, now))
+            try:
+                yield
+            finally:
+                database.execute("DELETE FROM gaps")
 
     def deploy(self, process_id):
         """Deploy a new version, and return its key."""

@@ -95,3 +95,18 @@ def clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
     text = day + local.strftime("%H:%M:%S" if seconds else "%H:%M")
     title = format_time(moment.replace(microsecond=0), zone)
     return format_html('<time datetime="{}" title="{}">{}</time>', moment.isoformat(), title, text)
+
+
+@register.simple_tag(takes_context=True)
+def history_clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
+    """Render a time of the history. In a gap, only its upper bound is known."""
+    shown: SafeString = clock(context, moment, seconds)
+    return format_html("before {}", shown) if context["gaps"].hides(moment) else shown
+
+
+@register.simple_tag(takes_context=True)
+def history_duration(context: Any, text: str, start: datetime, end: datetime | None = None) -> str:
+    """Qualify a formatted duration whose start or end lies in a gap."""
+    if context["gaps"].hides(end):
+        return "unknown"
+    return f"over {text}" if text and context["gaps"].hides(start) else text

@@ -6,6 +6,7 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError
+from console.workflows.gaps import HistoryGaps
 from console.workflows.page import Json, ViewPage, view_page
 from tenants.roles import Permission
 
@@ -23,7 +24,14 @@ def overview(page: ViewPage) -> HttpResponse:
     except ControlPlaneError as error:
         return page.render("overview_refresh", {"problem": error.message})
     stalls = _add_links(page, answer["stalls"]["items"][:_MAX_STALLS])
+    gaps, first_at, count = (
+        HistoryGaps(page.freshness),
+        answer["by_minute"]["first_at"],
+        len(answer["by_minute"]["open"]),
+    )
     context = {
+        "unknown_starts": gaps.find_minutes(first_at, count),
+        "unknown_levels": gaps.find_levels(first_at, count),
         "overview": answer,
         # The current minute is not over, so its count would fall to zero every minute.
         "started": max(answer["by_minute"]["started"][-2:]),

@@ -19,6 +19,7 @@ from django.utils.safestring import SafeString
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
+from console.workflows.gaps import HistoryGaps
 from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
@@ -96,6 +97,7 @@ class ViewPage:
             "has_limits": supports(self.cluster.situation.release, Feature.LIMITS),
             "tab": self.tab,
             "freshness": self.freshness,
+            "gaps": HistoryGaps(self.freshness),
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
             "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
             "tells_errors_apart": self.tells_errors_apart,

@@ -10,7 +10,7 @@ from math import ceil
 
 @dataclass(frozen=True, slots=True)
 class DotPlot:
-    """Two SVG paths: the top dot of each column, and a dashed line that draws the dots below it."""
+    """SVG paths: the top dot of each column, a dashed line that draws the dots below it, and the unknown columns."""
 
     width: int
     height: int
@@ -18,6 +18,7 @@ class DotPlot:
     unit: int
     tops: str
     bodies: str
+    gaps: str
 
 
 def find_unit(largest: int, max_dots: int) -> int:
@@ -26,10 +27,12 @@ def find_unit(largest: int, max_dots: int) -> int:
     return int(next(unit for unit in units if unit * max_dots >= largest))
 
 
-def plot_dots(values: Sequence[int], rows: int, pitch: int) -> DotPlot:
-    """Return the plot of these values. Its size does not depend on them."""
+def plot_dots(values: Sequence[int], rows: int, pitch: int, unknown: Sequence[int] = ()) -> DotPlot:
+    """Return the plot of these values, with a gap at each `unknown` index. Its size does not depend on them."""
+    values = [0 if index in unknown else value for index, value in enumerate(values)]
+    gaps = "".join(f"M{index * pitch} 0h{pitch}v{rows * pitch}h-{pitch}z" for index in unknown)
     unit, floor = find_unit(max(values, default=0), rows), (rows - 0.5) * pitch
     columns = [((index + 0.5) * pitch, ceil(value / unit)) for index, value in enumerate(values)]
     tops = "".join(f"M{x:g} {floor - (dots - 1) * pitch:g}h.01" for x, dots in columns if dots)
     bodies = "".join(f"M{x:g} {floor:g}v-{(dots - 2) * pitch}.01" for x, dots in columns if dots > 1)
-    return DotPlot(len(values) * pitch, rows * pitch, pitch, unit, tops, bodies)
+    return DotPlot(len(values) * pitch, rows * pitch, pitch, unit, tops, bodies, gaps)

@@ -65,7 +65,7 @@ def _note(element: Json, token: Json | None) -> str:
         return token_reason(token) or "In progress"
     state = {"done": "", "": "Interrupted", "stops": "Incident", "moves": "In progress"}[_mark(element)]
     facts = (
-        state,
+        "Outcome unknown" if element["state"] == "unknown" else state,
         element["worker"] and f"Worker {element['worker']}",
         element["attempts"] > 1 and count_of(element["attempts"], "attempt"),
         element["failure"] and not element["is_blocked"] and f"Last failure: {element['failure']}",

@@ -77,6 +77,24 @@ def test_text_from_the_view_is_escaped_and_never_cached(user, view, view_engine)
         assert (MARKUP in text, MARKUP in unescape(text), "As of" in text) == (False, True, True), path
 
 
+def test_pages_show_nothing_from_a_gap_as_a_fact(user, view, view_engine, process):
+    key = view_engine.start(process)
+    view_engine.fail_job(process)
+    signs = {
+        "overview": "shaded = unknown",
+        "processes": '<path class="unknown"',
+        f"processes/{process}": "at least 1 started",
+        "instances": ">before <time",
+        f"instances/{key}": "now, over ",
+        "attention": "The history is incomplete from",
+    }
+    assert not [sign for path, sign in signs.items() if sign in text_of(user, f"{view}/{path}")]
+    with view_engine.missing_history(600):
+        assert not [sign for path, sign in signs.items() if sign not in text_of(user, f"{view}/{path}")]
+        incidents = text_of(user, f"{view}/overview").partition('id="figure-incidents"')[2].partition("</svg>")[0]
+        assert incidents.count("h.01") <= 2
+
+
 def test_a_viewer_sees_no_variables_and_no_repairs(browser, acorn, user, view, view_engine, process):
     key = view_engine.start(process, iban="DE-secret")
     view_engine.fail_job(process)
