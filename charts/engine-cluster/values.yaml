@@ -199,7 +199,7 @@ networkPolicy:
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
   webhooks:
-    # From release 1.4.0 on, node 0 may reach public addresses, for webhooks, exports and sources.
+    # From release 1.4.0 on, nodes with a view may reach public addresses, for webhooks, exports and sources.
     enabled: true
     # Their ports: HTTPS, OTLP over HTTP, the usual ones of Kafka, and Zipkin. Releases before 1.6.0 get only 443.
     ports: [443, 4318, 9092, 9093, 9094, 9096, 9411]

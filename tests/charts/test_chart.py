@@ -168,7 +168,15 @@ def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[O
             assert all("endPort" not in port for port in rule["ports"])
 
 
-def test_only_node_0_of_a_release_with_a_view_reaches_public_addresses(helm: str) -> None:
+def test_every_node_with_a_log_server_may_deliver_alerts(helm: str) -> None:
+    objects = render(helm, minimal(release={"version": "1.7.0"}, size={"brokers": 4, "replicationFactor": 3}))
+    (selector,) = (obj["spec"]["podSelector"] for obj in objects if obj["metadata"]["name"] == "webhooks")
+    (pods,) = selector["matchExpressions"]
+    assert pods["values"] == ["engine-0", "engine-1", "engine-2"]
+    assert pods["key"] not in selector["matchLabels"]
+
+
+def test_only_a_node_with_a_view_reaches_public_addresses(helm: str) -> None:
     def find_policies(version: str, webhooks: dict[str, object]) -> list[Object]:
         objects = render(helm, minimal(release={"version": version}, networkPolicy={"webhooks": webhooks}))
         return [obj["spec"] for obj in objects if obj["metadata"]["name"] == "webhooks"]

@@ -69,7 +69,7 @@
 {{- end }}
 {{- end }}
 
-{{/* "true" if node 0 runs the view in a child process, which it does from release 1.4.0 on. Otherwise empty. */}}
+{{/* "true" if a node runs the view in a child process, which it does from release 1.4.0 on. Otherwise empty. */}}
 {{- define "engine-cluster.hasView" -}}
 {{- if not (regexMatch "^v?1\\.[0-3]\\.[0-9]" .Values.release.version) }}true{{ end -}}
 {{- end }}

@@ -70,7 +70,7 @@ spec:
   "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
 }}
 ---
-# Only node 0 runs the view, which delivers the alerts.
+# The view delivers the alerts. It runs on any node with a log server, or before release 1.7.0 on node 0.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -81,7 +81,14 @@ spec:
   podSelector:
     matchLabels:
       {{- include "engine-cluster.selector" . | nindent 6 }}
+    {{- if regexMatch "^v?1\\.[4-6]\\.[0-9]" .Values.release.version }}
       statefulset.kubernetes.io/pod-name: engine-0
+    {{- else }}
+    matchExpressions:
+      - key: statefulset.kubernetes.io/pod-name
+        operator: In
+        values: {{ include "engine-cluster.logPods" . }}
+    {{- end }}
   policyTypes: [Egress]
   egress:
     - to:

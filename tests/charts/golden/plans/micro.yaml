@@ -143,7 +143,11 @@ spec:
       app.kubernetes.io/name: engine-cluster
       app.kubernetes.io/component: engine
       flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
-      statefulset.kubernetes.io/pod-name: engine-0
+    matchExpressions:
+    - key: statefulset.kubernetes.io/pod-name
+      operator: In
+      values:
+      - engine-0
   policyTypes:
   - Egress
   egress:
