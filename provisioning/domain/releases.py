@@ -31,6 +31,7 @@ class Feature(Enum):
     LIMITS = auto()  # adjustable limits and paused processes
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
+    KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +74,10 @@ TABLE = (
     ReleaseEntry("1.5.0", EngineKind.OWN, data_format=4, adds=(Feature.NODE_LIST,)),
     ReleaseEntry("1.6.0", EngineKind.OWN, data_format=4),
     ReleaseEntry(
-        "1.7.0", EngineKind.OWN, data_format=5, adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS)
+        "1.7.0",
+        EngineKind.OWN,
+        data_format=5,
+        adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS, Feature.KEPT_HISTORY),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )

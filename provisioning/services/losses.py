@@ -15,28 +15,17 @@ from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.validation import Changes
 
-_IF_SEALED = f"if release {FIRST_RELEASE_WITH[Feature.SEALED_SETTINGS]} or later has written the backup"
+_FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
+_VIEW_DATA = "finished instances, outside events, monitors, webhooks, exports and Kafka sources"
 _RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
-RESTORE_WARNINGS = (
-    "A restore deletes the history: finished instances do not come back, not even those from before the restored time.",
-    _RUNNING_INSTANCES,
+_SETTINGS_STAY = (
     "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now, and do not come back if they "
-    "were deleted. Sources do not read their records again.",
-    f"If node 0 has lost its disk, outside events are gone, and the settings come back only {_IF_SEALED}.",
+    "were deleted. Sources do not read their records again."
 )
-NOT_COPIED = (
-    "A copy has none of the original’s finished instances and outside events. It gets the monitors, and the webhooks, "
-    f"exports and Kafka sources in a paused state, {_IF_SEALED}."
-)
-COPY_WARNINGS = (
-    NOT_COPIED,
-    _RUNNING_INSTANCES,
-    "The copy has its own address, and starts without credentials, a backup schedule and alert mails.",
-)
-_DELETION_WARNING = (
-    "No backup has the cluster’s finished instances and outside events. They are lost once the deletion is final. "
-    f"Its monitors, webhooks, exports and Kafka sources can be restored only {_IF_SEALED}."
-)
+_PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
+_OLD_BACKUPS = f"Backups from releases before {_FIRST_KEEPING} lack {_VIEW_DATA}."
+NOT_COPIED = f"{_PAUSED} {_OLD_BACKUPS}"
+_OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,15 +50,50 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
             return Losses(_describe_backups(count, "with the cluster"), count)
         case OperationKind.DELETE if supports(row.release_id, Feature.VIEW):
-            return Losses((_DELETION_WARNING,))
+            return Losses(_describe_deletion(row, steps))
         case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
-            return Losses(RESTORE_WARNINGS)
+            return Losses(_describe_restore(row))
         case OperationKind.CREATE if row.data_source_id is not None:
-            return Losses(COPY_WARNINGS)
+            lost = (
+                (_PAUSED,)
+                if _restores_history(row)
+                else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
+            )
+            return Losses((*lost, _OWN_ADDRESS))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
             return Losses(_describe_smaller_disk(*changes["plan_type"]))
         case _:
             return Losses()
+
+
+def _restores_history(row: Cluster) -> bool:
+    backup = row.data_source
+    return backup is not None and all(supports(it.release_id, Feature.KEPT_HISTORY) for it in (row, backup))
+
+
+def _describe_restore(row: Cluster) -> tuple[str, ...]:
+    if _restores_history(row):
+        return (
+            "The history goes back to the restored time, with the finished instances that it had then.",
+            _SETTINGS_STAY,
+        )
+    disks = "every node has" if supports(row.release_id, Feature.KEPT_HISTORY) else "node 0 has"
+    return (
+        f"This restore deletes the history, because the backup is from a release before {_FIRST_KEEPING}. No finished "
+        "instances come back, not even those from before the restored time.",
+        _RUNNING_INSTANCES,
+        _SETTINGS_STAY,
+        f"If {disks} lost its disk, outside events and these settings are gone.",
+    )
+
+
+def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ...]:
+    if StepKind.TAKE_BACKUP in steps and supports(row.release_id, Feature.KEPT_HISTORY):
+        return ()
+    backups = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED)
+    if any(supports(release, Feature.KEPT_HISTORY) for release in backups.values_list("release", flat=True)):
+        return ()
+    return (f"No backup has the cluster’s {_VIEW_DATA}. They are lost once the deletion is final.",)
 
 
 def _describe_smaller_disk(*sizes: str) -> tuple[str, ...]:

@@ -94,7 +94,13 @@ def manifest_of(
         "taken_at": (taken_at - EPOCH) // MILLISECOND,
         "snapshot_position": 1,
         "position": 2,
-        "archive": {"chain": chain_of(since), "since": (since - EPOCH) // MILLISECOND, "segments": segments},
+        "archive": {
+            "chain": chain_of(since),
+            "since": (since - EPOCH) // MILLISECOND,
+            "segments": segments,
+            # Flowplane must keep the members that only the engine reads.
+            "unknown": {"position": 3},
+        },
         "counts": [
             {"at": (at - EPOCH) // MILLISECOND, **dict.fromkeys(COUNTED, 0), **numbers}
             for at, numbers in ([(since, {})] if counts is None else counts)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredSize, TaskState
 
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0
-VIEW_NODE = 0
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 
@@ -19,13 +19,18 @@ def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskStat
     return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download[0]), default=(TaskState.DONE, ""))
 
 
-def with_view_warning(node_id: int, message: str) -> str:
+def choose_attention(reported: Iterable[int | None]) -> int | None:
+    """Return the latest alert that any node knows of, or None if no node has heard from a view."""
+    return max((attention for attention in reported if attention is not None), default=None)
+
+
+def with_view_warning(release: str, node_id: int, message: str) -> str:
     """Add to a message about a node's lost data what the other nodes cannot replace."""
-    if node_id != VIEW_NODE:
+    if node_id != 0 or not supports(release, Feature.VIEW) or supports(release, Feature.KEPT_HISTORY):
         return message
     return (
-        f"{message} Only this node has the finished instances and outside events, which do not come back. Before "
-        "release 1.7.0, neither do monitors, webhooks, exports and Kafka sources."
+        f"{message} Only this node has the finished instances, outside events, monitors, webhooks, exports and Kafka "
+        "sources, which do not come back."
     )
 
 

@@ -131,7 +131,7 @@ class NodeReport:
         keeps_previous: it keeps rollback data from a restore or an upgrade.
         healthy_partitions: how many partitions accept commands, as far as this node can see.
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
-        attention: as in `ObservedCluster`. Only the node that runs the view reports it.
+        attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
     """
 
     status: NodeStatus

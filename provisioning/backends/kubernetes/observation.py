@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
-    VIEW_NODE,
+    choose_attention,
     choose_message,
     is_majority_damaged,
     least_advanced,
@@ -105,7 +105,7 @@ class Observation:
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
             archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
-            attention=self._state(VIEW_NODE).report.attention,
+            attention=choose_attention(state.report.attention for state in self._objects.nodes.values()),
             waits_for=self._waits_for() or data_detail or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
             observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),
@@ -244,7 +244,7 @@ class Observation:
             return self._status(node_id).message or waiting
         if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
             advice = "An operator can delete its claim and pod; it then copies from the other nodes."
-            return with_view_warning(node_id, f"Its data is damaged. {advice}")
+            return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
         message = pod.explain_wait()
         return self._add_warning(message) if message == STARTING_MESSAGE else message
 

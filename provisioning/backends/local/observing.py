@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
-    VIEW_NODE,
+    choose_attention,
     choose_message,
     is_majority_damaged,
     least_advanced,
@@ -82,7 +82,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
         archive_failure=max(state.archive_failure for state in states),
-        attention=next((state.attention for state in states if state.node.node_id == VIEW_NODE), None),
+        attention=choose_attention(state.attention for state in states),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         exits=tuple(state.exit for state in states if state.exit),
@@ -168,5 +168,5 @@ def _observe_running(
 def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
     node = replace(state.node, healthy=False, digest="" if can_rejoin else state.node.digest)
-    message = with_view_warning(node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
+    message = with_view_warning(node.release, node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
     return replace(state, node=node, healthy_partitions=0, waits_for=message)

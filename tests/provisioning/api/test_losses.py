@@ -11,7 +11,7 @@ from tenants.db_time import database_now
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import create_backup, create_healthy, reloaded
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, offer_release
 
 pytestmark = pytest.mark.django_db
 
@@ -72,9 +72,22 @@ def test_the_console_confirms_the_number_of_backups_that_then_go(browser, alice,
     assert Backup.objects.filter(cluster=cluster, state="removing").count() == 5
 
 
-def test_previews_name_what_no_backup_has(api, browser, alice, cluster):
+def test_previews_announce_no_loss_of_what_the_backup_has(api, alice, cluster):
     client, backup = api(alice), str(make_backup(cluster).pk)
     patch(client, cluster, is_protected=False)
+    restore = client.post(f"{CLUSTERS}/{cluster.pk}/restore-backup?dry_run=true", {"backup": backup}, format="json")
+    copy = client.post(f"{CLUSTERS}?dry_run=true", cluster_body(name="copy", from_backup=backup), format="json")
+    assert "history goes back to the restored time" in restore.json()["warnings"][0]
+    assert "paused until you resume" in copy.json()["warnings"][0]
+    assert client.delete(f"{CLUSTERS}/{cluster.pk}?dry_run=true").json()["warnings"] == []
+
+
+def test_previews_name_what_a_backup_of_an_earlier_release_lacks(api, browser, alice, cluster):
+    offer_release("1.6.0")
+    client, backup = api(alice), str(make_backup(cluster).pk)
+    patch(client, cluster, is_protected=False)
+    Backup.objects.update(release="1.6.0")
+    Cluster.objects.update(release="1.6.0")
     previews = (
         client.post(f"{CLUSTERS}/{cluster.pk}/restore-backup?dry_run=true", {"backup": backup}, format="json"),
         client.post(f"{CLUSTERS}?dry_run=true", cluster_body(name="copy", from_backup=backup), format="json"),

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from provisioning.backends.engine.cluster import with_view_warning
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
@@ -52,8 +53,15 @@ def test_one_node_reports_a_failing_archive_for_all() -> None:
     assert observe(SERVING, failing, SERVING).archive_failure == "The store is down."
 
 
-def test_node_0_says_whether_the_cluster_needs_attention() -> None:
+def test_any_node_says_whether_the_cluster_needs_attention() -> None:
     assert observe(NodeState(replace(SERVING.report, attention=7)), SERVING, SERVING).attention == 7
+    assert observe(SERVING, SERVING, NodeState(replace(SERVING.report, attention=0))).attention == 0
+    assert observe(SERVING, SERVING, SERVING).attention is None
+
+
+def test_only_node_0_of_an_earlier_release_has_data_that_no_other_has() -> None:
+    nodes = [("1.3.0", 0), ("1.6.0", 0), ("1.6.0", 1), ("1.7.0", 0)]
+    assert [node for node in nodes if with_view_warning(*node, "")] == [("1.6.0", 0)]
 
 
 def test_cluster_is_unavailable_while_a_partition_has_no_leader() -> None:

@@ -395,8 +395,8 @@ def test_a_failing_archive_is_observed_through_the_saved_status(harness, running
     assert harness.backend.observe(running).archive_failure == "The store is down."
 
 
-def test_node_0_says_whether_the_cluster_needs_attention(harness, running, report):
-    report(running, 0, attention=7)
+def test_any_node_says_whether_the_cluster_needs_attention(harness, running, report):
+    report(running, 2, attention=7)
 
     assert harness.backend.observe(running).attention == 7
 
