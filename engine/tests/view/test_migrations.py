@@ -1,4 +1,4 @@
-"""The history outlasts changes of its tables, and the way back to release 1.6.0."""
+"""The history outlasts changes of its tables, and a rollback to release 1.6.0."""
 
 from contextlib import closing
 
