@@ -56,7 +56,9 @@ class Checkpoints:
         if node_id == self._node.layout.node_id:
             return await self._copy_own(folder, stack)
         reader = secrets.token_hex(8)
-        reply = await self._ask(node_id, ReadCheckpoint(reader), _COPY_SECONDS)
+        reply = await self._ask(
+            node_id, ReadCheckpoint(reader, free_bytes=self._node.capacity.disk.free_bytes), _COPY_SECONDS
+        )
         checkpoint = msgspec.msgpack.decode(reply, type=Checkpoint)
         stack.enter_context(self._borrowing(sum(checkpoint.sizes.values())))
         for name in ORIGINALS.keys() & checkpoint.sizes.keys():
@@ -70,6 +72,8 @@ class Checkpoints:
         with suppress(Unavailable, TransferFailed, OSError, KeyError):
             if request.name:
                 return self._offers[request.reader].read(request.name, request.offset)
+            if not self.fits_into(request.free_bytes):
+                return b""
             with ExitStack() as stack:
                 await self._serving.acquire()
                 stack.callback(self._serving.release)
@@ -79,6 +83,10 @@ class Checkpoints:
                     self._offers[request.reader] = _Offer(folder, checkpoint, stack.pop_all())
                 return protocol.encode(checkpoint)
         return b""
+
+    def fits_into(self, free_bytes: int) -> bool:
+        """Return whether a disk has room for a checkpoint of this node's files."""
+        return _fits(self._measure(), free_bytes)
 
     def make_folder(self, stack: ExitStack) -> Path:
         """Return an empty folder that is deleted when the stack closes."""
@@ -93,9 +101,9 @@ class Checkpoints:
         raise Unavailable("The other node has no checkpoint.")
 
     async def _copy_own(self, folder: Path, stack: ExitStack) -> Checkpoint:
-        if not (files := [file for it in ORIGINALS.values() for file in self._data.glob(f"{it}*")]):
+        if not (size := self._measure()):
             return Checkpoint()
-        stack.enter_context(self._borrowing(sum(file.stat().st_size for file in files)))
+        stack.enter_context(self._borrowing(size))
         with self._start(folder) as process:
             try:
                 while process.poll() is None:
@@ -105,6 +113,13 @@ class Checkpoints:
             if process.returncode or process.stdout is None:
                 raise Unavailable("The view's files were not copied.")
             return msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+
+    def _measure(self) -> int:
+        size = 0
+        for file in (file for it in ORIGINALS.values() for file in self._data.glob(f"{it}*")):
+            with suppress(FileNotFoundError):
+                size += file.stat().st_size
+        return size
 
     def _start(self, folder: Path) -> subprocess.Popen[bytes]:
         return subprocess.Popen(
@@ -118,13 +133,17 @@ class Checkpoints:
     @contextmanager
     def _borrowing(self, size: int) -> Iterator[None]:
         needed = int(_SPACE_FACTOR * size)
-        if self._node.capacity.disk.free_bytes < needed + 2 * FULL_BYTES:
+        if not _fits(size, self._node.capacity.disk.free_bytes):
             raise TransferFailed(Reason.DISK_FULL)
         self._child.borrowed_bytes += needed
         try:
             yield
         finally:
             self._child.borrowed_bytes -= needed
+
+
+def _fits(size: int, free_bytes: int) -> bool:
+    return not size or _SPACE_FACTOR * size + 2 * FULL_BYTES <= free_bytes
 
 
 class _Offer:

@@ -61,6 +61,7 @@ class ViewChild:
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
         self.is_active = not node.layout.is_cluster
+        self.has_current_standby = False
         self.borrowed_bytes = 0
         self.has_news = asyncio.Event()
         self._node = node
@@ -183,7 +184,7 @@ class ViewChild:
         progress.paused = states[0].controls.paused
         progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
         progress.events, progress.is_active = self._services.events.head, self.is_active
-        progress.missing_nodes = node.list_missing_nodes()
+        progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
         return progress
 
     async def _report_once(self, channel: Channel) -> Progress:
@@ -213,5 +214,5 @@ class ViewChild:
     def _is_at_rest(self) -> bool:
         stored = self.stored
         has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
-        is_settled = stored.state == "current" and stored.is_replicated == self.is_active
+        is_settled = stored.state == "current" and stored.is_replicated
         return stored.state == "no_space" or (has_all and is_settled)

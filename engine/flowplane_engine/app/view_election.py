@@ -24,14 +24,14 @@ class Election:
     Attributes:
         views: the reports of the running nodes that have a view.
         has_earlier_view: node 0 runs a release before 1.7.0, whose view is the only one.
+        is_mixed: any node does. A rollback would then lose what the view of node 0 does not have.
     """
 
     def __init__(self, layout: Layout, reports: Mapping[int, ViewReport | None]) -> None:
         self.views = {node_id: it for node_id, it in reports.items() if it and node_id < layout.replicas}
         self.has_earlier_view = EARLIER_VIEW_NODE in reports and reports[EARLIER_VIEW_NODE] is None
         self._is_complete = all(node_id in reports for node_id in range(layout.replicas))
-        # A rollback would lose what another view has acknowledged while node 0 restarts.
-        self._is_mixed = None in reports.values()
+        self.is_mixed = None in reports.values()
 
     @property
     def active(self) -> int | None:
@@ -56,7 +56,7 @@ class Election:
     def choose_successor(self, vacant_seconds: float) -> int | None:
         """Return the node that should make its view active, if none is."""
         ranks = {
-            node_id: (it.fitness, it.term, -node_id)
+            node_id: (it.fitness, -it.last_gap, it.term, -node_id)
             for node_id, it in self._list_candidates().items()
             if it.generation == self.generation != 0 and it.fitness
         }
@@ -64,10 +64,19 @@ class Election:
         is_early = best is not None and ranks[best][0] == Fitness.STARTING and vacant_seconds < _PATIENCE_SECONDS
         return None if is_early or self.active is not None else best
 
+    def choose_source(self, own_id: int) -> int | None:
+        """Return the node whose files are the best to copy, among equals this one."""
+        ranks = {
+            node_id: (it.has_files, min(it.fitness, Fitness.BEHIND), -it.last_gap, it.fitness, node_id == own_id)
+            for node_id, it in self.views.items()
+            if it.generation == self.generation != 0 and not it.is_restoring
+        }
+        return max(ranks, key=ranks.__getitem__, default=None)
+
     def has_current_standby(self) -> bool:
         """Return whether another view could take over at once."""
-        standbys = (it for it in self._list_candidates().values() if not it.is_active)
+        standbys = (it for it in self._list_candidates().values() if it.is_needed and not it.is_active)
         return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in standbys)
 
     def _list_candidates(self) -> dict[int, ViewReport]:
-        return {node_id: it for node_id, it in self.views.items() if node_id == EARLIER_VIEW_NODE or not self._is_mixed}
+        return {node_id: it for node_id, it in self.views.items() if node_id == EARLIER_VIEW_NODE or not self.is_mixed}

@@ -79,7 +79,11 @@ class ViewHost:
     async def _answer(self, call: ClientRequest) -> Response:
         # Until a generation begins, the view may be that of an earlier release, which does not read the event log.
         if call.brings_events and (not self._node.layout.is_cluster or await self._has_generation()):
-            return await self._intake.receive(call, self._node.clock.read_ms())
+            response = await self._intake.receive(call, self._node.clock.read_ms())
+            is_mixed = response.body and None in self._node.list_peer_views().values()
+            if is_mixed and not msgspec.json.decode(response.body)["is_count_exact"]:
+                raise Unavailable("A rollback would lose what only the event log has.")
+            return response
         if self._requests >= _MAX_REQUESTS and not call.brings_events:
             raise Unavailable("The view is busy.")
         self._requests += 1

@@ -18,6 +18,7 @@ from flowplane_engine.contract import protocol
 from flowplane_engine.contract.history import ORIGINALS, Checkpoint
 from flowplane_engine.contract.roles import Fitness, Generation, ViewReport
 from flowplane_engine.log.client import RequestFailed
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.storage.versions import RESTORED_HISTORY, RESTORED_SETTINGS
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import rename_durably, sync_tree
@@ -35,10 +36,13 @@ logger = logging.getLogger(__name__)
 TICK_SECONDS: Final = 0.25
 # Two nodes that know of each other's changes a heartbeat late must not both take over.
 _CHOSEN_TICKS: Final = 3
+# An active view that does not get ready gives way to a standby that has been so for this long.
+_UNFIT_TICKS: Final = 32
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
 # A view that does not start must not prevent backups.
 _BACKUP_PATIENCE_SECONDS: Final = 60.0
+_RESTORE_PATIENCE_SECONDS: Final = 600.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
 _FITNESS: Final = {"current": Fitness.CURRENT, "behind": Fitness.BEHIND, "no_space": Fitness.INCOMPLETE}
@@ -60,7 +64,7 @@ class ViewKeeper:
         self._is_needed = protocol.has_settings(data) or any(any(data.glob(it)) for it in _FILES_WITH_WORK)
         self._has_files = (data / protocol.FOLDER).exists()
         self._is_idle = self._needs_copy = False
-        self._vacant_since, self._chosen_ticks = time.monotonic(), 0
+        self._vacant_since, self._chosen_ticks, self._unfit_ticks = time.monotonic(), 0, 0
         if settings.has_view:
             node.view_report = self._describe()
         if self.is_here:
@@ -101,34 +105,35 @@ class ViewKeeper:
 
     async def wait_until_whole(self) -> None:
         """See `backup.view_data.Views`."""
-        deadline = time.monotonic() + _BACKUP_PATIENCE_SECONDS
+        started_at = time.monotonic()
         while self._node.view_report and not (election := self.look_around()).has_earlier_view:
             views = election.views.values()
             if any(it.is_active and it.is_replicated for it in views):
                 return
-            if time.monotonic() > deadline and not any(it.generation and it.is_restoring for it in views):
+            is_restoring = any(it.generation and it.is_restoring for it in views)
+            if time.monotonic() - started_at > (
+                _RESTORE_PATIENCE_SECONDS if is_restoring else _BACKUP_PATIENCE_SECONDS
+            ):
                 logger.error("backup_may_lack_view_data reason=view_not_started")
                 return
             await asyncio.sleep(TICK_SECONDS)
 
     def find_generation(self) -> int:
         """See `backup.view_data.Views`."""
-        return self._find_source()[1]
+        election = self.look_around()
+        has_source = self._node.view_report and election.choose_source(self._node.layout.node_id) is not None
+        return election.generation if has_source else 0
+
+    def has_room_for_checkpoint(self) -> bool:
+        """See `backup.view_data.Views`."""
+        return self.checkpoints.fits_into(self._node.capacity.disk.free_bytes)
 
     async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
         """See `backup.view_data.Views`."""
-        node_id, generation = self._find_source()
-        return generation, await self.checkpoints.take(node_id, folder, stack) if generation else Checkpoint()
-
-    def _find_source(self) -> tuple[int, int]:
-        """Return the node with the best files, preferably this one, and their generation."""
-        election, own_id = self.look_around(), self._node.layout.node_id
-        ranks = {
-            node_id: (it.has_files, it.fitness, node_id == own_id)
-            for node_id, it in election.views.items()
-            if it.generation == election.generation and not it.is_restoring and self._node.view_report
-        }
-        return max(ranks, key=ranks.__getitem__, default=0), election.generation if ranks else 0
+        source, generation = self.look_around().choose_source(self._node.layout.node_id), self.find_generation()
+        if source is None or not generation:
+            return 0, Checkpoint()
+        return generation, await self.checkpoints.take(source, folder, stack)
 
     # The election -----------------------------------------------------------------------------------------------------
 
@@ -136,7 +141,7 @@ class ViewKeeper:
         own, child, events = self._own, self.child, self._services.events
         is_idle = self._is_idle and not self._is_needed
         fitness = Fitness.CURRENT if is_idle else _FITNESS.get(child.stored.state, Fitness.STARTING)
-        if child.is_silent or (self._needs_copy and not child.is_active):
+        if child.is_silent or child.stored.lacks_events or child.stored.needs_copy or self._needs_copy:
             fitness = Fitness.INCOMPLETE
         return ViewReport(
             generation=own.number,
@@ -149,6 +154,7 @@ class ViewKeeper:
             is_restoring=child.stored.state == "starting" and (self._data / RESTORED_HISTORY).exists(),
             is_replicated=is_idle or child.stored.is_replicated,
             attention=child.stored.attention,
+            last_gap=child.stored.last_gap,
             known_events=events.last_position,
             stored_events=child.stored.event_position,
             archived_events=events.archived_position,
@@ -186,11 +192,14 @@ class ViewKeeper:
 
     async def _check_role(self, election: Election) -> None:
         child, own_id = self.child, self._node.layout.node_id
-        is_unfit = election.views[own_id].fitness == Fitness.INCOMPLETE and election.has_current_standby()
+        child.has_current_standby = election.has_current_standby()
+        fitness = election.views[own_id].fitness if child.is_active and child.has_current_standby else Fitness.CURRENT
+        self._unfit_ticks = self._unfit_ticks + 1 if fitness < Fitness.BEHIND else 0
+        is_unfit = fitness == Fitness.INCOMPLETE or self._unfit_ticks > _UNFIT_TICKS
         if child.is_active and (election.active != own_id or is_unfit):
             logger.info("view_deactivated")
             child.stop()
-        if election.active is not None:
+        if election.active is not None or not self._node.is_ready:
             self._vacant_since = time.monotonic()
         is_chosen = self._node.is_ready and election.choose_successor(time.monotonic() - self._vacant_since) == own_id
         self._chosen_ticks = self._chosen_ticks + 1 if is_chosen else 0
@@ -245,14 +254,16 @@ class ViewKeeper:
             if self._node.layout.is_cluster and not Generation.read(self._data).number:
                 self._own = replace(self._own, number=0)
             pause = 0.5 if loop.time() - started_at > _MAX_RESTART_SECONDS else min(2 * pause, _MAX_RESTART_SECONDS)
-            await asyncio.sleep(pause)
+            was_active, deadline = self.child.is_active, loop.time() + pause
+            while loop.time() < deadline and self.child.is_active == was_active:
+                await asyncio.sleep(TICK_SECONDS)
 
     async def _provide_files(self) -> None:
         """Return when this node has the cluster's files, or is chosen although they have a gap."""
         while not self.child.is_active and (self._needs_copy or not self._own.number):
             election = self.look_around()
             self._hold_logs(None if election.has_earlier_view else 0)
-            source = election.active
+            source = election.choose_source(self._node.layout.node_id)
             peer = None if source is None else election.views.get(source)
             if source is not None and peer and peer.is_replicated and peer.fitness >= Fitness.BEHIND:
                 return await self._copy_files(source, peer)
@@ -261,7 +272,8 @@ class ViewKeeper:
 
     async def _copy_files(self, node_id: int, peer: ViewReport) -> None:
         with ExitStack() as stack:
-            await self.checkpoints.take(node_id, folder := self.checkpoints.make_folder(stack), stack)
+            if (await self.checkpoints.take(node_id, folder := self.checkpoints.make_folder(stack), stack)).has_damage:
+                raise Unavailable("The other node's files are damaged.")
             await asyncio.to_thread(sync_tree, folder)
             self._store(replace(self._own, number=0))
             shutil.rmtree(self._data / RESTORED_HISTORY, ignore_errors=True)

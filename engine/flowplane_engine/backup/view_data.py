@@ -5,11 +5,12 @@ The chain's log brings the checkpoint's history up to any later time, so the his
 
 from __future__ import annotations
 
+import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine.backup.contents import name_earlier_log
-from flowplane_engine.contract.history import EVENT_RECORDS
+from flowplane_engine.contract.history import EVENT_RECORDS, Checkpoint
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged
 
@@ -18,11 +19,12 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from flowplane_engine.backup.contents import Chain
-    from flowplane_engine.contract.history import Checkpoint
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.documents import Changes, DocumentStore
     from flowplane_engine.node.event_log import EventLog
     from flowplane_engine.node.node import Node
+
+logger = logging.getLogger(__name__)
 
 
 class Views(Protocol):
@@ -33,6 +35,9 @@ class Views(Protocol):
 
     def find_generation(self) -> int:
         """Return the generation of the files that a checkpoint would have now, or 0 if there are none."""
+
+    def has_room_for_checkpoint(self) -> bool:
+        """Return whether this node's disk could take one now."""
 
     async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
         """Copy their files into a folder that the stack deletes, and return their generation too."""
@@ -60,9 +65,16 @@ class ViewData:
         """Return the documents that a chain lacks."""
         return await self._documents.read_changes(*((chain and chain.documents) or ()))
 
-    async def begin(self, chain: Chain, starts: dict[int, int], folder: Path, stack: ExitStack) -> None:
+    async def begin(
+        self, chain: Chain, starts: dict[int, int], folder: Path, stack: ExitStack, *, is_backup: bool
+    ) -> None:
         """Add a checkpoint to a first segment, with the records between it and the snapshots at these positions."""
-        chain.generation, checkpoint = await self.views.take_checkpoint(folder, stack)
+        checkpoint = Checkpoint()
+        # A backup fails without the history. The log must not wait for it, and the next chain has it.
+        if is_backup or self.views.has_room_for_checkpoint():
+            chain.generation, checkpoint = await self.views.take_checkpoint(folder, stack)
+        else:
+            logger.error("archive_lacks_history reason=no_space")
         chain.checkpoint_size = sum(checkpoint.sizes.values())
         for partition, start in starts.items() if chain.generation else ():
             if 0 <= (position := checkpoint.positions.get(partition, 0)) < start:

@@ -166,7 +166,7 @@ class BackupWriter:
         if previous is not None and not await self._can_continue(previous):
             logger.warning("archive_not_continued reason=the log was truncated or replaced since")
             previous = None
-        if previous is not None and not _is_outgrown(previous, time or read_wall_ms(), views.find_generation()):
+        if previous is not None and not self._needs_new_chain(previous, number, time or read_wall_ms()):
             changes = await self._read_changes(previous.archive, number)
             cut = await self._cut_now(changes) if time is None else _Cut(time, await node.find_each_end(), changes)
             # Without a hold on the log, it may be truncated meanwhile.
@@ -176,6 +176,16 @@ class BackupWriter:
         if not is_urgent:
             await views.wait_until_whole()
         return await self._begin_chain(previous, number)
+
+    def _needs_new_chain(self, previous: Manifest, number: int | None, now: int) -> bool:
+        """Without room for a checkpoint, a chain grows beyond its limits."""
+        assert previous.archive is not None
+        views = self._view.views
+        lacks_history = views.find_generation() not in (0, previous.archive.generation)
+        # A manifest names one release, which must be able to read the whole chain. A clock may have jumped back.
+        if previous.release != __version__ or now < previous.archive.since or (lacks_history and number is not None):
+            return True
+        return (lacks_history or _is_outgrown(previous.archive, now)) and views.has_room_for_checkpoint()
 
     async def _read_changes(self, chain: Chain | None, number: int | None) -> Changes:
         """Call this before the logs are cut, so that no source's offsets are ahead of its messages."""
@@ -212,7 +222,7 @@ class BackupWriter:
             if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
                 raise TransferFailed(Reason.DISK_FULL)
             chain = Chain("", 0, snapshot_size, [])
-            await self._view.begin(chain, starts, folder, stack)
+            await self._view.begin(chain, starts, folder, stack, is_backup=number is not None)
             # Only after the snapshots and the checkpoint, so that none of them is later than this moment.
             cut = await self._cut_now(await self._read_changes(None, number))
             name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
@@ -271,18 +281,10 @@ class BackupWriter:
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def _is_outgrown(manifest: Manifest, now: int, generation: int) -> bool:
-    chain = manifest.archive
-    assert chain is not None
-    if generation not in (0, chain.generation):
-        return True
+def _is_outgrown(chain: Chain, now: int) -> bool:
     worth = max(chain.snapshot_size + chain.checkpoint_size // _CHECKPOINT_BYTES_PER_LOG_BYTE, MIN_CHAIN_LOG_BYTES)
     has_too_much_log = chain.size - chain.snapshot_size - chain.checkpoint_size >= worth
-    # A manifest names one release, which must be able to read the whole chain.
-    is_of_other_release = manifest.release != __version__
-    # A clock that has jumped back ends a chain too.
-    is_too_old = not 0 <= now - chain.since < MAX_CHAIN_MS
-    return has_too_much_log or is_of_other_release or is_too_old or chain.segments >= MAX_CHAIN_SEGMENTS
+    return has_too_much_log or now - chain.since >= MAX_CHAIN_MS or chain.segments >= MAX_CHAIN_SEGMENTS
 
 
 async def _read_checksum(log: Log, position: int) -> int | None:

@@ -17,19 +17,29 @@ ORIGINALS: Final = {EVENTS_COPY: "events/events.db", HISTORY_COPY: "view/view.db
 
 
 class Checkpoint(msgspec.Struct):
-    """The sizes of the copied files, and the last record that they have of each partition and event log."""
+    """The sizes of the copied files, and the last record that they have of each partition and event log.
+
+    Attributes:
+        has_damage: a damaged file was left out.
+    """
 
     sizes: dict[str, int] = {}
     positions: dict[int, int] = {}
     event_positions: dict[str, int] = {}
+    has_damage: bool = False
 
 
 class ReadCheckpoint(msgspec.Struct, tag=True):
-    """Asks a node for a piece of a file, or without a name for a new `Checkpoint`. An empty reply is a refusal."""
+    """Asks a node for a piece of a file, or without a name for a new `Checkpoint`. An empty reply is a refusal.
+
+    Attributes:
+        free_bytes: of the reader's disk, so that nothing is copied in vain.
+    """
 
     reader: str
     name: str = ""
     offset: int = 0
+    free_bytes: int = 0
 
 
 class PartitionPlan(msgspec.Struct):

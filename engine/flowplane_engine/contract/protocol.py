@@ -121,6 +121,7 @@ class Progress(msgspec.Struct, tag=True):
         stopped: the process id of each instance that is stopped at a budget, by its key.
         events: the event log; None until the node has asked for it.
         is_active: the view is no standby.
+        has_current_standby: another view could take over at once.
         missing_nodes: since when each node that should run has been silent.
     """
 
@@ -135,6 +136,7 @@ class Progress(msgspec.Struct, tag=True):
     stopped: dict[int, str] = {}
     events: Head | None = Head()
     is_active: bool = True
+    has_current_standby: bool = False
     missing_nodes: dict[int, int] = {}
 
 
@@ -151,9 +153,11 @@ class Stored(msgspec.Struct):
     Attributes:
         attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
         tracing: None without an export of traces.
-        is_replicated: the log servers have the settings that the view began with.
+        is_replicated: the log servers have all settings of this generation.
         event_position: the last record of the event log that is on this view's disk.
-        needs_copy: this standby lacks records that the logs no longer have.
+        needs_copy: it lacks records that the logs no longer have.
+        last_gap: the end of the newest gap in its history or events.
+        lacks_events: its file cannot take those that wait in the event log.
     """
 
     state: str = "starting"
@@ -163,6 +167,8 @@ class Stored(msgspec.Struct):
     is_replicated: bool = False
     event_position: int = 0
     needs_copy: bool = False
+    last_gap: int = 0
+    lacks_events: bool = False
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

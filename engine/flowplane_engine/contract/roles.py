@@ -72,7 +72,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         is_needed: its process should run, so the others should too.
         has_files: it has history, events or settings, or is about to.
         is_restoring: it still has to read a backup's history.
-        is_replicated, attention: as the view has last said.
+        is_replicated, attention, last_gap: as the view has last said.
         known_events, stored_events, archived_events: positions in the event log.
     """
 
@@ -86,6 +86,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     is_restoring: bool = False
     is_replicated: bool = False
     attention: int | None = None
+    last_gap: int = 0
     known_events: int = 0
     stored_events: int = 0
     archived_events: int = 0

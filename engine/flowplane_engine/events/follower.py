@@ -31,9 +31,14 @@ _ADD_UNCOUNTED: Final = "INSERT INTO uncounted_events VALUES (?1, ?2) ON CONFLIC
 
 
 class EventFollower:
-    """All views store the records in the log's order, so an event has the same number in each."""
+    """All views store the records in the log's order, so an event has the same number in each.
+
+    Attributes:
+        is_blocked: the file cannot take the next record.
+    """
 
     def __init__(self, store: EventStore, follower: Follower, history: sqlite3.Connection) -> None:
+        self.is_blocked = False
         self._store = store
         self._follower = follower
         self._history = history
@@ -60,16 +65,18 @@ class EventFollower:
     async def _reach(self, head: Head, last_record: bytes = b"") -> bool:
         """A file that cannot take records leaves them in the log, and does not hold up the history."""
         if not head.last or not self._store.has_room:
+            self.is_blocked = self.find_position(head.id) < head.last
             return True
         try:
             async with self._reading:
-                return await self._verify(head) and await self._read(head, last_record)
-        except LaterFormat:
-            return True
-        except sqlite3.OperationalError as error:
-            if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
+                has_reached = await self._verify(head) and await self._read(head, last_record)
+        except (LaterFormat, sqlite3.OperationalError) as error:
+            if isinstance(error, sqlite3.Error) and error.sqlite_errorcode != sqlite3.SQLITE_FULL:
                 raise
+            self.is_blocked = True
             return True
+        self.is_blocked = False
+        return has_reached
 
     async def _verify(self, head: Head) -> bool:
         """Read all again if a log server has lost the last stored record, and given its position to another."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+import sys
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
@@ -35,11 +36,11 @@ def restore_events(
     if not store.exists and not (store.is_unused and records.exists()):
         return
     with closing(store.database):
-        # Otherwise the file lacks only what its retention has deleted.
-        if was_damaged := any(data.glob(f"{file.parent.name}.damaged-*")):
-            yield from _add_copy(store, copy)
-        oldest = store.database.execute("SELECT received_at FROM events ORDER BY number LIMIT 1").fetchone()
-        since = oldest[0] if oldest and copy.exists() and not was_damaged else 0
+        oldest = store.database.execute("SELECT number, received_at FROM events ORDER BY number LIMIT 1").fetchone()
+        # A file that has deleted nothing may have replaced a lost one. Any other lacks only what was too old.
+        since = oldest[1] if oldest and oldest[0] > 1 else 0
+        if copy.exists() and not since:
+            yield from _add_copy(store, copy, oldest[1] if oldest else sys.maxsize)
         has_gap = False
         for _, record in frames.read_all(records) if records.exists() else ():
             with transaction(store.database):
@@ -53,18 +54,17 @@ def restore_events(
             yield
 
 
-def _add_copy(store: EventStore, copy: Path) -> Iterator[None]:
-    if not copy.exists():
-        return
+def _add_copy(store: EventStore, copy: Path, until: int) -> Iterator[None]:
     with closing(sqlite3.connect(copy)) as source:
         try:
-            rows = source.execute("SELECT received_at, source, id, type, subject, time, content FROM events")
+            query = "SELECT received_at, source, id, type, subject, time, content FROM events WHERE received_at <= ?"
+            rows = source.execute(query, (until,))
             while some := rows.fetchmany(_AT_ONCE):
                 with transaction(store.database):
                     for received_at, *members in some:
                         store.add([Event(*members)], received_at)
                 yield
         except sqlite3.DatabaseError as error:
-            # The backup may have the same damage, and the gap is stored already.
+            # The backup may have the damage that cost the file, and the gap is stored already.
             if not is_damage(error):
                 raise

@@ -17,7 +17,6 @@ from flowplane_engine.contract.events import EVENT_STREAM, SPARE_BYTES_FOR_EVENT
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.heads import Head, create_stream, read_head
-from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY
 
@@ -125,9 +124,7 @@ class EventLog:
         return min(MAX_BYTES, (self._node.capacity.disk.spare_bytes + (self.head.size if self.head else 0)) // 4)
 
     def _check_room(self) -> None:
-        node = self._node
-        shortages = {it.shortage for it in node.members if it.node_id < node.layout.replicas}
-        if node.capacity.disk.spare_bytes < SPARE_BYTES_FOR_EVENTS or Shortage.DISK_LOW in shortages:
+        if self._node.capacity.disk.spare_bytes < SPARE_BYTES_FOR_EVENTS:
             detail = "The cluster's disk is too full for events, and the engine comes first. Wait, or enlarge the disk."
             raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
         if self.head and self.head.size > self._max_bytes:

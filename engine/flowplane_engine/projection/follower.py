@@ -50,7 +50,7 @@ class Follower:
     Attributes:
         progress: the node's latest report.
         as_of: the file has everything up to this time of the engine; 0 until it has caught up for the first time.
-        needs_copy: this standby lacks records that the logs no longer have.
+        needs_copy: it lacks records that the logs no longer have.
         others: each follows a further log as far as a report says, and returns whether it has got there.
     """
 
@@ -105,9 +105,9 @@ class Follower:
             await self._has_read.wait()
 
     def may_skip(self) -> bool:
-        """Return whether to go on without records that are gone. A standby rather gets the active view's files."""
-        self.needs_copy = not self.progress.is_active
-        return self.progress.is_active
+        """Return whether to go on without records that are gone. Another view's files are better."""
+        self.needs_copy = not self.progress.is_active or self.progress.has_current_standby
+        return not self.needs_copy
 
     def rebuild(self) -> None:
         """Forget the history, and read what the log and its snapshots still have."""

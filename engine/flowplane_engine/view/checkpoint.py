@@ -43,6 +43,7 @@ def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> 
     except sqlite3.DatabaseError as error:
         if not is_damage(error):
             raise
+        checkpoint.has_damage = True
         return False
 
 

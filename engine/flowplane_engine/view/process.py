@@ -131,9 +131,11 @@ class ViewProcess:
             positions={} if follower.state is ViewState.NO_SPACE else follower.positions,
             attention=view.alerts.evaluator.attention,
             tracing=find_tracing(view.exports.list_all(), self._settings.cluster),
-            is_replicated=replicator.is_replicated,
+            is_replicated=replicator.is_replicated or replicator.mirror.seen is not None,
             event_position=view.event_follower.find_position(events.id) if events else 0,
             needs_copy=follower.needs_copy,
+            last_gap=self._database.execute("SELECT coalesce(max(until), 0) FROM gaps").fetchone()[0],
+            lacks_events=view.event_follower.is_blocked,
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:

@@ -61,7 +61,7 @@ async def open_history(settings: ViewSettings, progress: Progress) -> sqlite3.Co
 
 def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Progress) -> Iterator[None]:
     with closing(_open_copy(restored / HISTORY_COPY)) as database:
-        if not (restored / REPLAY_PLAN).exists():
+        if not (restored / REPLAY_PLAN).exists() or read_origin(database) == settings.origin:
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
         try:

@@ -1,0 +1,49 @@
+"""Which view becomes active, and whose files are copied."""
+
+import pytest
+from flowplane_engine.app.view_election import Election
+from flowplane_engine.contract.roles import Fitness, ViewReport
+from flowplane_engine.storage.layout import Layout
+
+DOWN, EARLIER = "down", None
+
+
+def view(generation=1, fitness=Fitness.CURRENT, **members):
+    return ViewReport(generation, fitness=fitness, **members)
+
+
+def elect(*reports):
+    return Election(Layout(1, 3), {node_id: it for node_id, it in enumerate(reports) if it != DOWN})
+
+
+@pytest.mark.parametrize(
+    ("reports", "successor"),
+    [
+        ((DOWN, view(), view()), 1),
+        ((view(), view(is_active=True), view()), None),
+        ((view(0), view(fitness=Fitness.BEHIND), DOWN, view()), 1),
+        ((view(last_gap=5), view(), DOWN), 1),
+        ((view(1), view(2, Fitness.INCOMPLETE), DOWN), 1),
+        ((view(fitness=Fitness.INCOMPLETE), view(fitness=Fitness.STARTING), DOWN), None),
+        ((DOWN, view(0), view(0)), None),
+        ((DOWN, view(), EARLIER), None),
+        ((EARLIER, view(), view()), None),
+    ],
+)
+def test_the_most_complete_view_takes_over(reports, successor):
+    assert elect(*reports).choose_successor(0) == successor
+
+
+def test_the_later_of_two_active_views_stays():
+    assert elect(view(is_active=True, term=1), view(), view(is_active=True, term=2)).active == 2
+
+
+def test_a_generation_begins_with_the_files_of_the_last_active_view_and_never_without_a_node():
+    used = [view(0, has_files=True, term=term) for term in (1, 2)]
+    assert elect(view(0), *used).choose_founder() == 2
+    assert [elect(it, *used).choose_founder() for it in (DOWN, EARLIER, view())] == [None] * 3
+
+
+def test_a_gap_is_not_copied_while_another_view_has_none():
+    assert elect(view(last_gap=5, is_active=True), view(fitness=Fitness.BEHIND), view(0)).choose_source(0) == 1
+    assert elect(view(), view(), view()).choose_source(2) == 2
