@@ -103,9 +103,10 @@ class ViewChild:
             raise Unavailable("The view has restarted as a standby.")
         request.deadline = deadline
         reply = await channel.request(protocol.encode(request))
-        if request.method != "GET" and request.target.startswith("exports"):
-            # The client's next instance must find tracing on or off.
+        if request.method != "GET" and request.target.startswith(("exports", "rebuild")):
+            # The client's next instance must find tracing on or off, and the standbys must hear of a rebuild.
             await self._report_once(channel)
+            self.has_news.set()
         return reply
 
     def stop(self) -> None:

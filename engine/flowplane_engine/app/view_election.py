@@ -67,7 +67,7 @@ class Election:
     def choose_source(self, own_id: int) -> int | None:
         """Return the node whose files are the best to copy, among equals this one."""
         ranks = {
-            node_id: (it.has_files, min(it.fitness, Fitness.BEHIND), -it.last_gap, it.fitness, node_id == own_id)
+            node_id: (it.has_files, it.rebuilt_at, min(it.fitness, Fitness.BEHIND), -it.last_gap, node_id == own_id)
             for node_id, it in self.views.items()
             if it.generation == self.generation != 0 and not it.is_restoring
         }

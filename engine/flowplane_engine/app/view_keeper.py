@@ -147,6 +147,7 @@ class ViewKeeper:
             generation=own.number,
             term=own.term,
             folder=own.folder,
+            rebuilt_at=own.rebuilt_at,
             is_active=child.is_active,
             fitness=fitness if self._node.is_ready else min(fitness, Fitness.STARTING),
             is_needed=self._is_needed,
@@ -177,7 +178,11 @@ class ViewKeeper:
 
     def _check_files(self, election: Election) -> None:
         own, child = self._own, self.child
-        self._needs_copy = (self._needs_copy or child.stored.needs_copy) and not child.is_active
+        rebuilt_at = max(child.stored.rebuilt_at, *(it.rebuilt_at for it in election.views.values()))
+        if child.is_active and rebuilt_at > own.rebuilt_at:
+            self._store(own := replace(own, rebuilt_at=rebuilt_at))
+        is_outdated = child.stored.needs_copy or rebuilt_at > own.rebuilt_at
+        self._needs_copy = (self._needs_copy or is_outdated) and not child.is_active
         if own.number and own.number != election.generation:
             child.stop()
             self._store(replace(own, number=0))
@@ -283,7 +288,7 @@ class ViewKeeper:
                 if (folder / name).exists():
                     file.parent.mkdir(mode=0o700)
                     rename_durably(folder / name, file)
-        self._store(replace(self._own, number=peer.generation, folder=peer.folder))
+        self._store(replace(self._own, number=peer.generation, folder=peer.folder, rebuilt_at=peer.rebuilt_at))
         self._needs_copy = False
         logger.info("view_copied node=%d", node_id)
 

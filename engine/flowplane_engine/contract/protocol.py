@@ -168,6 +168,7 @@ class Stored(msgspec.Struct):
     event_position: int = 0
     needs_copy: bool = False
     last_gap: int = 0
+    rebuilt_at: int = 0
     lacks_events: bool = False
 
 

@@ -39,12 +39,14 @@ class Generation(msgspec.Struct):
         number: when it began; 0 for none.
         term: when this node's view last became active.
         folder: the first node's data folder, by which exports name a cluster that has no audience.
+        rebuilt_at: when a person last had the history forgotten. Files from before that are copied again.
     """
 
     origin: str = ""
     number: int = 0
     term: int = 0
     folder: str = ""
+    rebuilt_at: int = 0
 
     @classmethod
     def read(cls, data: Path) -> Generation:
@@ -68,7 +70,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     """A node's view, in its heartbeat.
 
     Attributes:
-        generation, term, folder: as in `Generation`. Of two active views, the one with the higher term stays.
+        generation, term, folder, rebuilt_at: as in `Generation`. Of two active views, the one with the higher term stays.
         is_needed: its process should run, so the others should too.
         has_files: it has history, events or settings, or is about to.
         is_restoring: it still has to read a backup's history.
@@ -79,6 +81,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     generation: int = 0
     term: int = 0
     folder: str = ""
+    rebuilt_at: int = 0
     is_active: bool = False
     fitness: int = Fitness.LEAVING
     is_needed: bool = False

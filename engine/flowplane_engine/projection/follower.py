@@ -50,6 +50,7 @@ class Follower:
     Attributes:
         progress: the node's latest report.
         as_of: the file has everything up to this time of the engine; 0 until it has caught up for the first time.
+        rebuilt_at: when a person last asked this process for a rebuild.
         needs_copy: it lacks records that the logs no longer have.
         others: each follows a further log as far as a report says, and returns whether it has got there.
     """
@@ -57,7 +58,8 @@ class Follower:
     def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
         self.progress = progress
         self.as_of = 0
-        self.needs_copy = False
+        self.rebuilt_at = 0
+        self.needs_copy = self._is_rebuild_wanted = False
         self.others: list[Callable[[Progress], Awaitable[bool]]] = []
         self._connecting = asyncio.Lock()
         self._reported_at = time.monotonic()
@@ -106,11 +108,18 @@ class Follower:
 
     def may_skip(self) -> bool:
         """Return whether to go on without records that are gone. Another view's files are better."""
-        self.needs_copy = not self.progress.is_active or self.progress.has_current_standby
+        self.needs_copy = not self.progress.is_active or (
+            self.progress.has_current_standby and not self._is_rebuild_wanted
+        )
         return not self.needs_copy
 
     def rebuild(self) -> None:
         """Forget the history, and read what the log and its snapshots still have."""
+        self.rebuilt_at = self.progress.now
+        self._is_rebuild_wanted = True
+        self._begin_again()
+
+    def _begin_again(self) -> None:
         self._should_clear, self.as_of = True, 0
         self._has_news.set()
 
@@ -135,14 +144,14 @@ class Follower:
             pass
         except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
-            self.rebuild()
+            self._begin_again()
         except (LookupError, TypeError, AssertionError):
             # An event does not fit the tables, and would fail again after the restart.
             self._clear()
             raise
         else:
             if all(reached) and not self._should_clear:
-                self.as_of = progress.now
+                self.as_of, self._is_rebuild_wanted = progress.now, False
                 self._has_read.set()
 
     def _load(self) -> None:

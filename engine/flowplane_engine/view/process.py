@@ -135,6 +135,7 @@ class ViewProcess:
             event_position=view.event_follower.find_position(events.id) if events else 0,
             needs_copy=follower.needs_copy,
             last_gap=self._database.execute("SELECT coalesce(max(until), 0) FROM gaps").fetchone()[0],
+            rebuilt_at=follower.rebuilt_at,
             lacks_events=view.event_follower.is_blocked,
         )
 

@@ -115,3 +115,9 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     client = connect(min(cluster.running))
     assert read_past(client) == past
     assert not client.ask(f"instances/{old}")["is_partial"]
+
+    (standby,) = (cluster.nodes[it] for it in cluster.running.keys() - {wait_for_views(cluster)})
+    copies = standby.errors.count("view_copied")
+    change(client, "POST", "rebuild")
+    wait_until(lambda: standby.errors.count("view_copied") > copies)
+    assert old not in client.keys()
