@@ -101,7 +101,7 @@ def clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
 def history_clock(context: Any, moment: datetime, seconds: bool = False) -> SafeString:
     """Render a time of the history. In a gap, only its upper bound is known."""
     shown: SafeString = clock(context, moment, seconds)
-    return format_html("before {}", shown) if context["gaps"].hides(moment) else shown
+    return format_html("by {}", shown) if context["gaps"].hides(moment) else shown
 
 
 @register.simple_tag(takes_context=True)

@@ -84,7 +84,7 @@ def test_pages_show_nothing_from_a_gap_as_a_fact(user, view, view_engine, proces
         "overview": "shaded = unknown",
         "processes": '<path class="unknown"',
         f"processes/{process}": "at least 1 started",
-        "instances": ">before <time",
+        "instances": ">by <time",
         f"instances/{key}": "now, over ",
         "attention": "The history is incomplete from",
     }
