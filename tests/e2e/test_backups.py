@@ -37,7 +37,17 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
 
         return [(it["id"], it["is_paused"]) for it in wait_for(ask, seconds=120, what="The view")]
 
+    def read_history(of):
+        def ask():
+            answer = customer.request("GET", f"{of.path}/view/instances").json()
+            return answer if answer.get("view", {}).get("state") == "current" else None
+
+        answer = wait_for(ask, seconds=120, what="The history")
+        assert "gaps" not in answer["view"]
+        return {it["key"]: it["started_at"] for it in answer["items"] if not it["is_partial"]}
+
     assert list_webhooks(cluster) == []
+    assert len(history := read_history(cluster)) == 2
     webhook = customer.api("POST", f"{cluster.path}/view/webhooks", {"url": "https://localhost:1/alerts"})["id"]
     backup = cluster.back_up()
     cluster.client.create(3)
@@ -45,6 +55,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
     with running_cluster(stack, customer, from_backup=backup) as copy:
         assert copy.client.complete_waiting() == {1, 2}
         assert list_webhooks(copy) == [(webhook, True)]
+        assert read_history(copy) == history
     assert cluster.client.list_waiting() == {1, 2, 3}
 
     drill = customer.wait_for_operation(customer.api("POST", f"/backups/{backup}/drill"))
@@ -57,6 +68,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
     assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(preview)
     assert not (cluster.data / "previous").exists()
     assert list_webhooks(cluster) == [(webhook, False)]
+    assert read_history(cluster) == history
     cluster.client.create(4)
     cluster.change("suspend")
     cluster.change("resume")
