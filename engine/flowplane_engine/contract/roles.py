@@ -70,7 +70,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     """A node's view, in its heartbeat.
 
     Attributes:
-        generation, term, folder, rebuilt_at: as in `Generation`. Of two active views, the one with the higher term stays.
+        generation, term, folder, rebuilt_at: as in `Generation`. Of two active views, the higher term stays.
         is_needed: its process should run, so the others should too.
         has_files: it has history, events or settings, or is about to.
         is_restoring: it still has to read a backup's history.

@@ -24,6 +24,7 @@ from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.projection import database as tables
 from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, transaction
 from flowplane_engine.projection.follower import Follower
+from flowplane_engine.projection.gaps import add_gap
 from flowplane_engine.projection.projection import OtherLog, Projection
 from flowplane_engine.storage.records import RecordReader, StoredBatch
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
@@ -136,6 +137,8 @@ def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str) -
                 execute(f"INSERT INTO main.{name} SELECT * FROM today.{name}")
                 execute("DELETE FROM main.sqlite_sequence WHERE name = ?", (name,))
                 execute("INSERT INTO main.sqlite_sequence SELECT * FROM today.sqlite_sequence WHERE name = ?", (name,))
+        for gap in execute("SELECT since, until FROM today.gaps WHERE kind = 'events'").fetchall():
+            add_gap(database, "events", *gap)
         skip_sent_history(database)
         execute(f"PRAGMA main.user_version = {execute('PRAGMA today.user_version').fetchone()[0] + 1}")
         tables.write_origin(database, origin)

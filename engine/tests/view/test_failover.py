@@ -120,4 +120,4 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     copies = standby.errors.count("view_copied")
     change(client, "POST", "rebuild")
     wait_until(lambda: standby.errors.count("view_copied") > copies)
-    assert old not in client.keys()
+    assert old not in client.keys(state="completed")
