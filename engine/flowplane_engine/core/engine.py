@@ -279,6 +279,7 @@ class Engine:
         process_key: int = 0,
         start_at: Sequence[str] = (),
         traceparent: str = "",
+        business_id: str = "",
     ) -> ElementInstance:
         """Start an instance, at its start event or at the elements named. `traceparent` is the caller's."""
         process = self._deployments.find_process(process_id, version, process_key)
@@ -290,9 +291,8 @@ class Engine:
             )
         self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
-        instance = self._tokens.start(
-            process, variables, traceparent=self._tokens.choose_traceparent(variables, traceparent)
-        )
+        traceparent = self._tokens.choose_traceparent(variables, traceparent)
+        instance = self._tokens.start(process, variables, traceparent=traceparent, business_id=business_id)
         if paths:
             self._tokens.steps.append((instance, Step.BEGIN))
         else:

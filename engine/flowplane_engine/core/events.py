@@ -70,7 +70,7 @@ class InstanceStarted(Event, tag=2):
     """A process instance. `parent_key` is the call activity that started it, or 0.
 
     A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
-    `traceparent`, see `core.tracing`.
+    `traceparent`, see `core.tracing`. Releases before 1.7.0 skip `business_id`, so it needs no data format.
     """
 
     key: int
@@ -79,6 +79,7 @@ class InstanceStarted(Event, tag=2):
     started_at: int
     correlation_key: str = ""
     traceparent: str = ""
+    business_id: str = ""
 
 
 class ElementEntered(Event, tag=3):

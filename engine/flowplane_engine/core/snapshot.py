@@ -104,6 +104,7 @@ def _instance_row(instance: ElementInstance, kept_in: int = 0) -> rows.InstanceR
         instance.correlation_key,
         kept_in,
         instance.traceparent,
+        instance.business_id,
     )
 
 
@@ -178,6 +179,8 @@ def _load_instances(state: State, table: Iterable[rows.InstanceRow]) -> None:
         instance.is_compensating, instance.correlation_key = row.is_compensating, row.correlation_key
         if row.traceparent:
             instance.traceparent = row.traceparent
+        if row.business_id:
+            instance.business_id = row.business_id
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
         instance.root.tree_size += instance.size

@@ -63,6 +63,7 @@ class InstanceRow(_Row):
     correlation_key: str = ""
     kept_in: int = 0
     traceparent: str = ""
+    business_id: str = ""
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

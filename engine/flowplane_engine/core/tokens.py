@@ -139,11 +139,12 @@ class Tokens:
         parent_key: int = 0,
         correlation_key: str = "",
         traceparent: str = "",
+        business_id: str = "",
     ) -> ElementInstance:
         """Start a process instance, without a token in it."""
         state = self.state
         key = state.next_key()
-        self.emit(InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent))
+        self.emit(InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent, business_id))
         if variables != NO_VARIABLES:
             self.write(key, variables)
         return state.instances[key]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
+from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import ElementInstance, Incident
 from flowplane_engine.core.modification import Activation, Modification
@@ -44,13 +45,14 @@ class InstanceCalls:
         arguments = _read_creation(request)
         instance = await self._partition.submit(self._partition.engine.create_instance, **arguments)
         process = instance.element.process
-        return gateway.CreateProcessInstanceResponse(
+        response = gateway.CreateProcessInstanceResponse(
             processDefinitionKey=process.key,
             bpmnProcessId=process.id,
             version=process.version,
             processInstanceKey=instance.key,
             tenantId=DEFAULT_TENANT,
         )
+        return add_business_id(response, arguments["business_id"])
 
     async def create_with_result(
         self, request: gateway.CreateProcessInstanceWithResultRequest
@@ -84,7 +86,7 @@ class InstanceCalls:
                 f"client can receive {MAX_RESPONSE_BYTES}. Name the variables that you need in fetchVariables.",
             )
         process = instance.element.process
-        return gateway.CreateProcessInstanceWithResultResponse(
+        response = gateway.CreateProcessInstanceWithResultResponse(
             processDefinitionKey=process.key,
             bpmnProcessId=process.id,
             version=process.version,
@@ -92,6 +94,7 @@ class InstanceCalls:
             variables=variables.decode(),
             tenantId=DEFAULT_TENANT,
         )
+        return add_business_id(response, arguments["business_id"])
 
     async def cancel(self, request: gateway.CancelProcessInstanceRequest) -> gateway.CancelProcessInstanceResponse:
         """Cancel an instance."""
@@ -196,4 +199,5 @@ def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, A
         "variables": read_variables(request.variables),
         "start_at": [instruction.elementId for instruction in request.startInstructions],
         "traceparent": TRACEPARENT.get(),
+        "business_id": read_business_id(request),
     }

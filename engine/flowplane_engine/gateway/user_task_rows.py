@@ -121,7 +121,7 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "processInstanceKey": lambda row: str(row.job.process_instance.key),
     "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
     "tenantId": lambda _: DEFAULT_TENANT,
-    "businessId": lambda _: None,
+    "businessId": lambda row: row.job.owner.root.business_id or None,
     "tags": lambda _: (),
 }
 _FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 # Of a longer value the view keeps the start.
 MAX_VALUE_BYTES: Final = 64 * 1024
+MAX_BUSINESS_ID_LENGTH: Final = 1000
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
@@ -103,6 +104,11 @@ class Elements:
             "INSERT OR IGNORE INTO instances VALUES (?, ?, ?, 'active', ?, NULL, ?, ?, ?)",
             (event.key, event.process_key, process_id, self.now, event.parent_key or None, root, self.is_restoring),
         )
+        if root is not None:
+            query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
+            self._execute(query, (event.key, root))
+        elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
+            self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
         self._add(event.key, event.key, None, step, 0)
         self.traces.add_instance(event)
         self.aggregates.count(Change.STARTED, process_id, self.now)

@@ -58,6 +58,16 @@ MIGRATIONS: Final = {
             _FIND_EARLIER_GAPS,
         )
     ),
+    # A called instance has a row too, because its history may outlive its caller's. The trigger is stored, so that it
+    # also works when an earlier release deletes the instance.
+    3: Migration(
+        tables={"business_ids": "(instance INTEGER PRIMARY KEY, id TEXT)"},
+        statements=(
+            "CREATE INDEX instances_by_business_id ON business_ids (id)",
+            """CREATE TRIGGER IF NOT EXISTS delete_business_id AFTER DELETE ON instances
+                BEGIN DELETE FROM business_ids WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -11,7 +11,7 @@ from flowplane_engine.contract.types import Page, PageQuery
 from flowplane_engine.projection.elements import MAX_VALUE_BYTES
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries import schemas
-from flowplane_engine.queries.instances import INSTANCE
+from flowplane_engine.queries.instances import INSTANCE, show_business_id
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest, not_found
 from flowplane_engine.queries.tokens import describe_tokens
@@ -47,6 +47,7 @@ def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
     instance, stalls = _find_instance(request), request.view.stalls.find(request.now)
     instance["tokens"] = describe_tokens(request, request.key, _MAX_TOKENS)
+    show_business_id(request, instance)
     own = {token["stall_id"] for token in instance["tokens"]}
     elements, taken_flows = _read_path(request)
     return {

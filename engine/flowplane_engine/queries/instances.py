@@ -81,6 +81,9 @@ def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> lis
         subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
     if wanted.root is not None:
         subsets.append(("SELECT key FROM instances WHERE root = ? UNION ALL SELECT ?", [wanted.root] * 2, ""))
+    if wanted.business_id:
+        request.require(Scope.READ_VARIABLES)
+        subsets.append(("SELECT instance FROM business_ids WHERE id = ?", [wanted.business_id.strip()], ""))
     for text in wanted.variable:
         request.require(Scope.READ_VARIABLES)
         condition, values = compile_condition(text)
@@ -89,11 +92,19 @@ def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> lis
     return subsets
 
 
+def show_business_id(request: ViewRequest, instance: schemas.Instance) -> None:
+    """Add the business id if the caller may read variables, because it may name a person."""
+    if request.may(Scope.READ_VARIABLES):
+        query = "SELECT max(id) FROM business_ids WHERE instance = ?"
+        (instance["business_id"],) = request.database.execute(query, (instance["key"],)).fetchone()
+
+
 @route("GET", "instances")
 def list_instances(request: ViewRequest, query: parameters.InstanceQuery) -> Page[schemas.Instance]:
     """Search instances."""
     page: Page[schemas.Instance] = select_instances(request, query).read(request.database, query, INSTANCE)
     for item in page["items"]:
+        show_business_id(request, item)
         is_active = item["state"] == "active"
         item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
     return page

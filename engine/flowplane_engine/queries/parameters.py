@@ -30,6 +30,7 @@ class InstanceQuery(PageQuery, kw_only=True):
         about("Conditions such as `orderId = 10482` or `customer.city ~ bonn`. They need `variables:read`."),
     ] = []
     message: Annotated[str, about("A part of the message of an open incident, in any case.", since="1.7.0")] = ""
+    business_id: Annotated[str, about("The exact business id. It needs `variables:read`.", since="1.7.0")] = ""
     key: Annotated[_Keys, about("The instance is one of these.", since="1.7.0")] = []
     incident: Annotated[_Keys, about("The instance has one of these open incidents.", since="1.7.0")] = []
     root: Annotated[Key, about("An instance. It matches, and so does every instance that it calls.")] | None = None

@@ -165,6 +165,7 @@ class Instance(TypedDict):
     is_partial: bool
     parent_key: str | None
     root_key: str | None
+    business_id: NotRequired[Annotated[str | None, about("Only with `variables:read`, from engine 1.7.0 on.")]]
     incident_count: int
     tokens: list[Token]
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.own_protocol import AdHocActivation
 from flowplane_engine.gateway.protocol import gateway
@@ -29,9 +30,9 @@ class _CreationBody(BodyWithVariables):
     await_completion: bool = False
     fetch_variables: list[str] = []
     request_timeout: Int64 = 0
+    business_id: str = ""
     # As by gRPC, these are not kept.
     tags: list[str] = []
-    business_id: str = ""
 
 
 class _VariablesBody(BodyWithVariables):
@@ -64,6 +65,7 @@ async def _create(request: RestRequest) -> dict[str, Any]:
             gateway.ProcessInstanceCreationStartInstruction(elementId=it.element_id) for it in body.start_instructions
         ],
     )
+    add_business_id(creation, body.business_id)
     if body.await_completion:
         waiting = gateway.CreateProcessInstanceWithResultRequest(
             request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
@@ -79,7 +81,7 @@ async def _create(request: RestRequest) -> dict[str, Any]:
         "variables": msgspec.Raw(response.variables) if body.await_completion else EMPTY,
         "tenantId": DEFAULT_TENANT,
         "tags": [],
-        "businessId": None,
+        "businessId": read_business_id(response) or None,
     }
 
 
