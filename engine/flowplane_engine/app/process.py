@@ -8,6 +8,7 @@ import signal
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.app.control_routes import ControlRoutes
+from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.status import NodeStatus
 from flowplane_engine.app.view_child import Services
@@ -57,7 +58,8 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     verifier, handlers = _make_verifier(settings), node_handlers(node)
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
-    services = Services(resources, RestService(handlers, node).route, documents, events)
+    commands = Purges(node, events, handlers, RestService(handlers, node).route).route
+    services = Services(resources, commands, documents, events)
     keeper = ViewKeeper(node, settings, versions, services)
     view, view_data = (
         ViewHost(node, keeper, events, has_view=settings.has_view),

@@ -32,6 +32,8 @@ class Section(StrEnum):
     EXPORTS = "exports"
     SOURCES = "sources"
     MONITORS = "monitors"
+    RETENTION = "retention"
+    ERASURES = "erasures"
 
 
 def has_settings(data: Path) -> bool:

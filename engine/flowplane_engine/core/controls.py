@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.events import ControlsChanged
+from flowplane_engine.core.events import ControlsChanged, LogPurged
 from flowplane_engine.core.formats import CONTROLS_FORMAT, require_format
 from flowplane_engine.core.partitioning import ALL_OTHERS
 
@@ -19,6 +19,12 @@ def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None
         require_format(tokens, CONTROLS_FORMAT, max_format)
         adopt_controls(tokens, controls)
         tokens.send(ALL_OTHERS, controls)
+
+
+def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
+    """See `LogPurged`. Raises `CommandRejected`."""
+    require_format(tokens, CONTROLS_FORMAT, max_format)
+    tokens.emit(LogPurged(padding))
 
 
 def adopt_controls(tokens: Tokens, controls: Controls) -> None:

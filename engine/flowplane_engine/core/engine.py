@@ -17,7 +17,7 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
-from flowplane_engine.core.controls import adopt_controls, change_controls
+from flowplane_engine.core.controls import adopt_controls, change_controls, purge_log
 from flowplane_engine.core.deployments import Deployed, Deployments
 from flowplane_engine.core.documents import NO_VARIABLES, join
 from flowplane_engine.core.due_items import DueItemFailed, DueItems
@@ -262,6 +262,10 @@ class Engine:
     def set_limits(self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
         """Change some of `room.Limits`; 0 restores a default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
+
+    def purge_log(self, padding: bytes, max_format: int = LATEST_FORMAT) -> None:
+        """Pad the log or, without padding, have every replica take a snapshot."""
+        purge_log(self._tokens, padding, max_format)
 
     def evaluate_decision(self, decision_id: str, decision_key: int, variables: bytes) -> tuple[Decision, Evaluation]:
         """Evaluate a decision by its key, or else its latest version. This changes nothing."""

@@ -404,4 +404,10 @@ class ControlsChanged(Event, tag=41):
     controls: Controls
 
 
+class LogPurged(Event, tag=42):
+    """Data was erased, and is to leave the log. Without `padding`, every replica takes a snapshot."""
+
+    padding: bytes
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

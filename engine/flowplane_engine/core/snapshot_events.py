@@ -33,7 +33,9 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
 
 def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
     if row.element == _PROCESS_INDEX:
-        yield e.InstanceStarted(row.key, row.process_key, row.parent_key, now, row.correlation_key, row.traceparent, row.business_id)
+        yield e.InstanceStarted(
+            row.key, row.process_key, row.parent_key, now, row.correlation_key, row.traceparent, row.business_id
+        )
     else:
         yield e.ElementEntered(row.key, row.parent_key, row.element, row.position)
     yield e.ElementMigrated(row.key, row.process_key, row.element)

@@ -49,6 +49,8 @@ class State(WaitTables):
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
+        # The node resets this when it begins a snapshot.
+        self.wants_snapshot = False
         self.resources = Resources()
         self.processes: dict[int, Process] = {}
         self.latest: dict[str, Process] = {}
@@ -111,6 +113,7 @@ class State(WaitTables):
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
             e.ControlsChanged: self._change_controls,
+            e.LogPurged: self._purge_log,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
@@ -123,6 +126,9 @@ class State(WaitTables):
 
     def _raise_format(self, event: e.FormatRaised) -> None:
         self.format = event.format
+
+    def _purge_log(self, event: e.LogPurged) -> None:
+        self.wants_snapshot |= not event.padding
 
     def _deploy_resource(self, event: e.ResourceDeployed) -> None:
         if partition_of_key(event.resource.key) == self.partition:

@@ -21,6 +21,8 @@ class Batch(msgspec.Struct, array_like=True, gc=False):
     received_at: int
     events: list[Event]
     reader: str = ""
+    # See `log.stream.PADDING_BYTES`.
+    padding: bytes = b""
 
     @property
     def size(self) -> int:

@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.projection.database import measure_bytes, transaction
-from flowplane_engine.support.times import DAY
+from flowplane_engine.projection.retention import EVENTS_MS
 
 if TYPE_CHECKING:
     import sqlite3
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.events.store import EventStore
 
-EVENTS_MS: Final = 90 * DAY
 # A full disk leaves the file this much. Deleting the last events would hardly help the engine.
 _MIN_BYTES: Final = 16 * 1024 * 1024
 # More than a commit adds, so that deleting catches up with a flood.
@@ -45,7 +44,7 @@ def share_disk(max_bytes: int, room_bytes: int, view_bytes: int, events_bytes: i
 
 
 def delete_events(
-    store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], Iterator[None]]
+    store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], Iterator[None]], kept_ms: int = EVENTS_MS
 ) -> Iterator[None]:
     """Delete the oldest events and cases until none is too old and the file is this small. Yields between steps.
 
@@ -53,7 +52,7 @@ def delete_events(
     """
     if not store.exists:
         return
-    while _delete_oldest(store, now - EVENTS_MS, math.inf):
+    while _delete_oldest(store, now - kept_ms, math.inf):
         yield
     yield from delete_cases(max_bytes)
     while (excess_bytes := store.used_bytes - max_bytes) > 0 and store.last_number:

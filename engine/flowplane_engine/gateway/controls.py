@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import Limits
 from flowplane_engine.gateway.own_protocol import Done, NewLimits, Removed
+from flowplane_engine.log.stream import PADDING_BYTES, PADDING_RECORDS
 
 if TYPE_CHECKING:
-    from flowplane_engine.gateway.own_protocol import ProcessPause, Removal
+    from flowplane_engine.gateway.own_protocol import PartitionPurge, ProcessPause, Removal
     from flowplane_engine.node.partition import Partition
 
 MAX_SAMPLES: Final = 5
@@ -56,6 +57,16 @@ class ControlCalls:
             removed.count += await partition.submit(partition.engine.cancel_instances, keys)
         await partition.wait_for_disk()
         return removed
+
+    async def purge(self, request: PartitionPurge) -> Done:
+        """Delete erased messages, or move the log past erased data."""
+        partition, keys = self._partition, list(request.messages)
+        while keys:
+            await partition.submit(partition.engine.delete_messages, keys)
+        if not request.messages:
+            for size in [*[PADDING_BYTES] * (PADDING_RECORDS if request.pads else 0), 0]:
+                await partition.submit(partition.engine.purge_log, bytes(size), partition.find_common_format())
+        return Done()
 
     async def delete_messages(self, request: Removal) -> Removed:
         """Delete the messages that are kept now."""

@@ -68,4 +68,5 @@ def partition_handlers(partition: Partition) -> Handlers:
         "SetLimits": controls.set_limits,
         "CancelInstances": controls.cancel_instances,
         "DeleteMessages": controls.delete_messages,
+        "Purge": controls.purge,
     }

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import ElementInstance, Incident
 from flowplane_engine.core.modification import Activation, Modification
@@ -18,6 +17,7 @@ from flowplane_engine.gateway.arguments import (
     read_variables,
     refuse_later_field,
 )
+from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, InstanceModification
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES

@@ -153,6 +153,14 @@ class Removed(OwnMessage):
     last_key: int
 
 
+class PartitionPurge(OwnMessage):
+    """One partition's share of `contract.erasures.Purge`."""
+
+    partition: int
+    messages: list[int]
+    pads: bool
+
+
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "GetProcessXml": (Lookup, Found),
@@ -173,4 +181,5 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "SetLimits": (NewLimits, NewLimits),
     "CancelInstances": (Removal, Removed),
     "DeleteMessages": (Removal, Removed),
+    "Purge": (PartitionPurge, Done),
 }

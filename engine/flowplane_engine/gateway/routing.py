@@ -62,6 +62,7 @@ class Router:
             "SearchUserTasks": lambda request: request.partition,
             "CancelInstances": lambda request: request.partition,
             "DeleteMessages": lambda request: request.partition,
+            "Purge": lambda request: request.partition,
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
         return {name: partial(self._route, name, choose) for name, choose in choices.items()}

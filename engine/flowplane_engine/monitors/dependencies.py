@@ -9,6 +9,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.events.store import EventStore
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.retention import Retention
     from flowplane_engine.stalls.finder import StallFinder
 
 
@@ -20,3 +21,4 @@ class Dependencies(NamedTuple):
     events: EventStore
     stalls: StallFinder
     own_source: str
+    retention: Retention

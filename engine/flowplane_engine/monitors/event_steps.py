@@ -42,7 +42,7 @@ class EventSteps:
         self._types = _compile(monitor.event_types)
         self._sources = _compile(monitor.event_sources)
         self._ignored_sources = () if monitor.includes_own_events else (own_source,)
-        column, self._find_key = _locate_key(monitor.event_key)
+        column, self._find_key = locate_key(monitor.event_key)
         self._query = _NEXT.format(key=column)
         self._classify = lru_cache(maxsize=1000)(self._match)
 
@@ -95,7 +95,7 @@ class EventSteps:
         return Activity(event_type, event_type, EVENT), rank
 
 
-def _locate_key(event_key: str) -> tuple[str, Callable[[Any], str | None]]:
+def locate_key(event_key: str) -> tuple[str, Callable[[Any], str | None]]:
     """Return the column that has an event's business key, and the function that finds it there."""
     if event_key in _KEY_COLUMNS:
         return event_key, to_key

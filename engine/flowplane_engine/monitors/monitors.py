@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.monitors.tracker import Tracker
     from flowplane_engine.monitors.trackers import Trackers
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.retention import Retention
     from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.stalls.finder import StallFinder
     from flowplane_engine.stalls.stall import Stall
@@ -44,8 +45,9 @@ class Monitors:
         stalls: StallFinder,
         settings: ViewSettings,
         store: SettingsStore,
+        retention: Retention,
     ) -> None:
-        self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings))
+        self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings), retention)
         self._trackers: Trackers | None = None
         self._is_open = asyncio.Event()
         self._store = store

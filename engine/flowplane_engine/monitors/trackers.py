@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.events.retention import EVENTS_MS
 from flowplane_engine.monitors.cases import Cases
 from flowplane_engine.monitors.changes import Changes
 from flowplane_engine.monitors.tables import create_tables
 from flowplane_engine.monitors.tracker import Tracker
 from flowplane_engine.projection.database import transaction
-from flowplane_engine.support.times import MINUTE
+from flowplane_engine.support.times import DAY, MINUTE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -83,7 +82,7 @@ class Trackers:
         """Take one step of deleting, and return whether another is needed."""
         now = self._around.follower.progress.now
         if not 0 <= now - self._planned_at < _DELETION_MS:
-            self._plan_deletion(now - EVENTS_MS)
+            self._plan_deletion(now - self._around.retention.periods.event_days * DAY)
             self._planned_at = now
         if self._deletions:
             with transaction(self._database):

@@ -47,12 +47,14 @@ class EventLog:
     Attributes:
         head: as this node last saw it; None before that.
         archived_position: the last record that is known to be in the backup store.
+        purged_position: the records up to this one may have erased data, and go as soon as nothing needs them.
         on_change: is called when the log has grown.
     """
 
     def __init__(self, node: Node, *, waits_for_archive: bool) -> None:
         self.head: Head | None = None
         self.archived_position = 0
+        self.purged_position = 0
         self.on_change: Callable[[], None] = lambda: None
         self._node = node
         self._waits_for_archive = waits_for_archive
@@ -112,7 +114,8 @@ class EventLog:
         if head.size > _HELD_SHARE * self._max_bytes:
             unneeded = sorted(stored_positions)[-majority]
         elif read_wall_ms() - head.first_at < _KEPT_MS:
-            unneeded = min(unneeded, head.last - (head.last - head.first + 1) * KEPT_BYTES // head.size)
+            surplus = head.last - (head.last - head.first + 1) * KEPT_BYTES // head.size
+            unneeded = min(unneeded, max(surplus, self.purged_position))
         if unneeded >= head.first:
             client = await self._node.connect_for_view()
             await client.request(f"$JS.API.STREAM.PURGE.{EVENT_STREAM}", {"seq": unneeded + 1})

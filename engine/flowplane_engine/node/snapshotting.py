@@ -107,8 +107,11 @@ class Snapshotting:
 
     def take_if_due(self, engine: Engine, position: int, *, is_disk_low: bool) -> None:
         """Start a snapshot if one is due. The engine has the state as of the record at `position`."""
-        if self._running is not None or self._capacity.is_forked or not self._is_due(is_disk_low=is_disk_low):
+        if self._running is not None or self._capacity.is_forked:
             return
+        if not engine.state.wants_snapshot and not self._is_due(is_disk_low=is_disk_low):
+            return
+        engine.state.wants_snapshot = False
         requested, self._requested = self._requested, None
         state, write = engine.state, partial(self._snapshots.write, position, engine.list_tables)
         try:

@@ -16,6 +16,7 @@ COMPLETED_MS: Final = 7 * DAY
 # Instances that were canceled or had an incident: these are the ones that people ask about.
 TROUBLED_MS: Final = 30 * DAY
 MESSAGES_MS: Final = 30 * DAY
+EVENTS_MS: Final = 90 * DAY
 # The past by which stalls are judged. It has several of each weekday.
 PAST_MS: Final = 8 * 7 * DAY
 _ACTIVITY_MS: Final = 25 * HOUR
@@ -24,21 +25,27 @@ _AT_ONCE: Final = 500
 _MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
-# The order in which they make room.
+# The order in which they make room, and whether they count as troubled.
 _OUTCOMES: Final = (
-    (f"state = 'completed' AND NOT {_HAD_INCIDENT}", COMPLETED_MS),
-    ("state = 'unknown'", COMPLETED_MS),
-    ("state = 'completed'", TROUBLED_MS),
-    ("state = 'canceled'", TROUBLED_MS),
+    (f"state = 'completed' AND NOT {_HAD_INCIDENT}", False),
+    ("state = 'unknown'", False),
+    (f"state = 'completed' AND {_HAD_INCIDENT}", True),
+    ("state = 'canceled'", True),
 )
 
 
-def delete_old(database: sqlite3.Connection, now: int) -> Iterator[None]:
+def delete_old(
+    database: sqlite3.Connection,
+    now: int,
+    completed_ms: int = COMPLETED_MS,
+    troubled_ms: int = TROUBLED_MS,
+    messages_ms: int = MESSAGES_MS,
+) -> Iterator[None]:
     """Delete what has outlived its retention. Yields between transactions."""
-    for outcome, age in _OUTCOMES:
-        while _delete_instances(database, outcome, now - age):
+    for outcome, is_troubled in _OUTCOMES:
+        while _delete_instances(database, outcome, now - (troubled_ms if is_troubled else completed_ms)):
             yield
-    while _delete_messages(database, now - MESSAGES_MS):
+    while _delete_messages(database, now - messages_ms):
         yield
     with transaction(database):
         _merge_pace(database, now - _PACE_BY_MINUTE_MS)

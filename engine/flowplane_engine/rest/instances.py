@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.gateway.own_protocol import AdHocActivation
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document

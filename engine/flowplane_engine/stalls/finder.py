@@ -61,6 +61,10 @@ class StallFinder:
             self._rest_ms = measure_rest(started_at)
         return self._stalls
 
+    def forget(self) -> None:
+        """Drop the last result, which may quote erased data."""
+        self._stalls, self._found_at = [], -1
+
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
         here = (it for it in self._stalls if it.place and step in it.place.steps)

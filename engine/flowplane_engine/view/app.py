@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from flowplane_engine.alerts.alerts import Alerts
+from flowplane_engine.erasure.erasures import Erasures
 from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
 from flowplane_engine.exports.exports import Exports
@@ -16,6 +17,7 @@ from flowplane_engine.projection.follower import Follower
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.replication.replicator import RETRY_SECONDS
+from flowplane_engine.settings.retention import Retention
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.sources import Sources
@@ -60,20 +62,24 @@ class View:
         self.follower.others.append(self.event_follower.follow)
         holds, self._shortages = Holds(database), Shortages()
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
+        self.retention = Retention(store)
+        self.erasures = Erasures(
+            database, self.follower, self.events, store, self._send_for_repair, self._forget_copies
+        )
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, self._send_for_repair)
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(
             Dependencies(self.events, self.follower, settings, send_command, self._append_for_source), store
         )
-        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store)
+        self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
 
     def reload(self) -> None:
         """As a standby, read the settings again."""
-        for part in (self.exports, self.sources, self.monitors, self.alerts):
+        for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):
             part.reload()
 
     def find_stalls(self, now: int | None) -> list[Stall]:
@@ -84,6 +90,10 @@ class View:
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
         return [*of_nodes, *in_workflows, *lags, *unreadable]
+
+    def _forget_copies(self) -> None:
+        self.stalls.forget()
+        self.repairs.delete_old(self.follower.progress.now)
 
     async def _send_for_repair(self, command: Command) -> Response:
         # A view that continues from the replica must know that this may have been sent.

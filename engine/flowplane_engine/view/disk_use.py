@@ -1,4 +1,4 @@
-"""Keeps the history and the outside events within the view's share of the disk."""
+"""Keeps the history and the outside events within their retention, and the view's share of the disk."""
 
 from __future__ import annotations
 
@@ -11,11 +11,19 @@ from flowplane_engine.projection.database import measure_bytes
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES
 from flowplane_engine.projection.large_trees import LargeTrees
 from flowplane_engine.settings.damaged_files import release_damaged_view
+from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.view.app import View
+
+
+def delete_expired(view: View) -> Iterator[None]:
+    """Delete the history that has outlived its retention. Yields between transactions."""
+    periods = view.retention.periods
+    days = periods.completed_days, periods.troubled_days, periods.message_days
+    return retention.delete_old(view.database, view.follower.progress.now, *(it * DAY for it in days))
 
 
 def keep_within_disk(view: View) -> Iterator[None]:
@@ -31,4 +39,5 @@ def keep_within_disk(view: View) -> Iterator[None]:
     counted = max(used - large.measure(), 0)
     for_view, for_events = share_disk(max_bytes, room + before - used, counted, view.events.used_bytes)
     yield from retention.make_room(database, for_view, progress.now, large.measure)
-    yield from delete_events(view.events, for_events, progress.now, view.monitors.make_room)
+    kept_ms = view.retention.periods.event_days * DAY
+    yield from delete_events(view.events, for_events, progress.now, view.monitors.make_room, kept_ms)

@@ -15,13 +15,12 @@ from flowplane_engine.contract import protocol
 from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.contract.requests import Refused
-from flowplane_engine.projection import retention
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.app import View
-from flowplane_engine.view.disk_use import keep_within_disk
+from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
 from flowplane_engine.view.dispatch import count_events, respond
 from flowplane_engine.view.restored_history import open_history
 from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
@@ -66,9 +65,10 @@ class ViewProcess:
         view, self._replicator = await start_view(
             self._settings, self._database, self._ask_for_documents, self._make_view
         )
+        await view.erasures.prepare()
         view.follower.follow(self._progress)
         self._started.set_result(view)
-        parts = view.follower, view.exports, view.monitors
+        parts = view.follower, view.exports, view.monitors, view.erasures
         await asyncio.gather(
             *(it.run() for it in parts), view.alerts.watch(), self._keep_up(view), self._stand_by(view)
         )
@@ -89,7 +89,7 @@ class ViewProcess:
         view.repairs.delete_unconfirmed()
         view.exports.begin_sending()
         self._is_active.set()
-        await asyncio.gather(view.repairs.run(), view.alerts.run(), view.sources.run())
+        await asyncio.gather(view.repairs.run(), view.alerts.run(), view.sources.run(), view.erasures.lead())
 
     def _make_view(self, replicator: Replicator) -> View:
         return View(self._database, self._progress, self._settings, self._send_command, replicator, self._append_events)
@@ -189,12 +189,13 @@ class ViewProcess:
                     store_presence(self._database, job_type, name, progress.now, progress.now)
 
     async def _keep_up(self, view: View) -> None:
-        follower, rounds = view.follower, 0
+        follower, rounds, periods = view.follower, 0, view.retention.periods
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
             now = follower.progress.now
-            if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0:
-                await _run_in_steps(retention.delete_old(self._database, now))
+            if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
+                periods = view.retention.periods
+                await _run_in_steps(delete_expired(view))
                 if self._is_active.is_set():
                     view.repairs.delete_old(now)
             await _run_in_steps(keep_within_disk(view))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts import routes as alerts
+from flowplane_engine.erasure import routes as erasure
 from flowplane_engine.events import routes as events
 from flowplane_engine.exports import routes as exports
 from flowplane_engine.monitors import case_routes, comparison_routes
@@ -34,5 +35,6 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     case_routes.route,
     comparison_routes.route,
     sources.route,
+    erasure.route,
 ]
 ROUTES: Final = [route for router in _ROUTERS for route in router.routes]

@@ -1,0 +1,56 @@
+"""Does for the view what an erasure needs of the engine."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.contract.erasures import EVENT_LOG, PURGE_PATH, Purge
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.events.records import Batch, encode_record
+from flowplane_engine.gateway.own_protocol import PartitionPurge
+from flowplane_engine.log.stream import PADDING_BYTES, PADDING_RECORDS
+from flowplane_engine.rest.service import describe_error
+from flowplane_engine.rpc.http import HttpResponse
+
+if TYPE_CHECKING:
+    from flowplane_engine.gateway.handlers import Handlers
+    from flowplane_engine.node.event_log import EventLog
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
+
+
+class Purges:
+    """Stands before the REST interface that the view's commands go to."""
+
+    def __init__(self, node: Node, events: EventLog, handlers: Handlers, otherwise: HttpService) -> None:
+        self._node = node
+        self._events = events
+        self._handlers = handlers
+        self._otherwise = otherwise
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a command of the view."""
+        return self._respond if head.target == PURGE_PATH else self._otherwise(head)
+
+    async def _respond(self, body: bytes) -> HttpResponse:
+        """The response has the position at which each log now ends."""
+        purge = msgspec.json.decode(body, type=Purge)
+        try:
+            for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas:
+                messages = [key for key in purge.messages if partition_of_key(key) == partition]
+                await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))
+            ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
+        except Exception as error:  # noqa: BLE001 - the view always gets a response
+            return describe_error(error, PURGE_PATH).describe(PURGE_PATH)
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends))
+
+    async def _pad_events(self) -> int:
+        events = self._events
+        if (await events.refresh()).last > events.purged_position:
+            record = encode_record([Batch(self._node.clock.read_ms(), [], padding=bytes(PADDING_BYTES))])
+            positions = [(await events.append(record)).position for _ in range(PADDING_RECORDS)]
+            events.purged_position = positions[-1]
+        return events.purged_position

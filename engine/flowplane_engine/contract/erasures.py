@@ -1,0 +1,51 @@
+"""An erasure as it is stored, and what the view asks of its node for one."""
+
+from __future__ import annotations
+
+import hmac
+from typing import Final
+
+import msgspec
+
+# The path of a `Command` with a `Purge`. No client reaches it.
+PURGE_PATH: Final = "/purge"
+# Stands among the partitions in its response.
+EVENT_LOG: Final = 0
+
+
+class Erasure(msgspec.Struct, frozen=True, kw_only=True):
+    """Everything that a view needs to apply an erasure, even if the monitors have changed since.
+
+    Attributes:
+        created_at: only data up to this time of the engine is erased.
+        secret: the key of the digests. All erasures of a cluster have the same.
+        business_key: its digest.
+        roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
+            same keys for other instances.
+        event_keys, variable_keys: where monitors found business keys. The latter are a process id and a path.
+        erased_at, clean_at: when the active view and the logs no longer had the data, by the machine's clock, or 0.
+    """
+
+    id: str
+    created_at: int
+    secret: bytes
+    requested_by: str = ""
+    business_key: str = ""
+    roots: dict[str, int] = {}
+    event_keys: tuple[str, ...] = ()
+    variable_keys: tuple[tuple[str, str], ...] = ()
+    counts: dict[str, int] = {}
+    erased_at: int = 0
+    clean_at: int = 0
+
+
+def make_digest(secret: bytes, value: str | int) -> str:
+    """Return the digest of a business key, or of an instance's key. The two kinds never have the same."""
+    return hmac.digest(secret, msgspec.json.encode(value), "sha256")[:12].hex()
+
+
+class Purge(msgspec.Struct):
+    """Deletes kept messages or, without any, has all nodes take snapshots. `pads` first pads the logs."""
+
+    messages: list[int] = []
+    pads: bool = False

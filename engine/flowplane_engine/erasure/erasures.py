@@ -1,0 +1,184 @@
+"""Keeps the cluster's erasures, and takes each through its states: the view's files first, and then the logs."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from flowplane_engine.contract.changes import make_etag
+from flowplane_engine.contract.erasures import EVENT_LOG, Erasure, Purge
+from flowplane_engine.contract.protocol import Section
+from flowplane_engine.erasure.removal import rewrite_file
+from flowplane_engine.erasure.search import Search
+from flowplane_engine.erasure.sweeper import Send, Sweeper, send_purge
+from flowplane_engine.projection.database import count_rebuilds
+from flowplane_engine.support.clock import read_wall_ms
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.events.store import EventStore
+    from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.settings.store import SettingsStore
+
+logger = logging.getLogger(__name__)
+
+_INTERVAL_SECONDS: Final = 1.0
+_MAX_PAUSE_SECONDS: Final = 60.0
+# The view answers nothing while it rewrites its files, so it then rests this many times as long.
+_REST_FACTOR: Final = 5
+_NOT_REWRITTEN: Final = (
+    "The rows are deleted, but the view cannot rewrite its files yet. It needs twice their size in free disk space."
+)
+_NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
+
+
+class Erasures:
+    """Every view applies the erasures by itself. Only the active one sends commands and stores their progress.
+
+    Attributes:
+        obstacle: why the unfinished erasures wait, or "".
+    """
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        events: EventStore,
+        store: SettingsStore,
+        send: Send,
+        forget_copies: Callable[[], None],
+    ) -> None:
+        """`forget_copies` drops what other parts keep of deleted rows."""
+        database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
+        self.obstacle = ""
+        self.is_active = False
+        self._database = database
+        self._follower = follower
+        self._events = events
+        self._store = store
+        self._send = send
+        self._forget_copies = forget_copies
+        self._has_news = asyncio.Event()
+        self._swept_event = 0
+        self._rests_until = 0.0
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the erasures again."""
+        self.entries = self._store.open(Section.ERASURES, Erasure)
+        self._has_news.set()
+
+    def add(self, erasure: Erasure) -> None:
+        """Store an erasure, and begin with it. Raises `OSError`."""
+        self.entries.put(erasure)
+        self._has_news.set()
+
+    async def prepare(self) -> None:
+        """Delete what a restore has brought back, before a client or an export can read it."""
+        if (erasures := self._list_due()) and not self._is_applied(self._make_mark(erasures)):
+            sweeper = Sweeper(self._database, self._events, Search(erasures))
+            await sweeper.sweep_instances(None)
+            await sweeper.sweep_events()
+            await sweeper.sweep_mentions()
+
+    async def apply(self) -> None:
+        """Take the next step in this view's files."""
+        if not (erasures := self._list_due()) or not self._follower.is_complete:
+            return
+        mark, last_event = self._make_mark(erasures), self._events.last_number
+        if self._is_applied(mark) and last_event > self._swept_event:
+            # The view may have read old records of the event log again.
+            sweeper = Sweeper(self._database, self._events, Search(erasures))
+            if await sweeper.sweep_events(self._swept_event):
+                self._database.execute("DELETE FROM applied_erasures")
+        if not self._is_applied(mark):
+            if not await self._sweep(erasures) or not await self._rewrite_files():
+                return
+            self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
+        self._swept_event = last_event
+        self._note([it.id for it in erasures if not it.erased_at], erased_at=read_wall_ms())
+
+    def _list_due(self) -> list[Erasure]:
+        """A standby follows the active view, because after a takeover it needs the rows to send the commands."""
+        return [it for it in self.entries.values() if it.erased_at or self.is_active]
+
+    def _make_mark(self, erasures: list[Erasure]) -> str:
+        """Return a text that changes whenever the tables may have got something to erase."""
+        as_of = self._follower.as_of
+        return make_etag((count_rebuilds(self._database), [(it.id, 0 < as_of < it.created_at) for it in erasures]))
+
+    def _is_applied(self, mark: str) -> bool:
+        return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
+
+    async def _sweep(self, erasures: list[Erasure]) -> bool:
+        search, send = Search(erasures), self._send if self.is_active else None
+        sweeper = Sweeper(self._database, self._events, search)
+        # Messages go first, because the end of an instance lets a kept one start the next.
+        is_done = await sweeper.sweep_messages(send) and await sweeper.sweep_instances(send)
+        await sweeper.sweep_events()
+        await sweeper.sweep_mentions()
+        self._forget_copies()
+        # After a restore, the logs have the data again.
+        self._note(search.matched, erased_at=0, clean_at=0)
+        return is_done
+
+    async def _rewrite_files(self) -> bool:
+        await asyncio.sleep(self._rests_until - time.monotonic())
+        started_at, spare_bytes = time.monotonic(), self._follower.progress.spare_bytes
+        files = [self._database, *([self._events.database] if self._events.exists else [])]
+        is_done = all(rewrite_file(it, spare_bytes) for it in files)
+        rest = _REST_FACTOR * (time.monotonic() - started_at)
+        self._rests_until = time.monotonic() + (rest if is_done else max(rest, _MAX_PAUSE_SECONDS))
+        self.obstacle = "" if is_done else _NOT_REWRITTEN
+        return is_done
+
+    def _note(self, ids: Iterable[str], **times: int) -> None:
+        """A write that fails leaves an earlier state, so that the step is repeated."""
+        try:
+            for erasure in filter(None, map(self.entries.get, ids)) if self.is_active else ():
+                self.entries.put(replace(erasure, **times))
+        except OSError as error:
+            logger.warning("erasure_progress_not_stored errno=%s", error.errno)
+
+    async def run(self) -> None:
+        """Apply the erasures until this is cancelled."""
+        while True:
+            self._has_news.clear()
+            await self.apply()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_INTERVAL_SECONDS if self.entries else None):
+                    await self._has_news.wait()
+
+    async def lead(self) -> None:
+        """As the active view, clean the logs until this is cancelled."""
+        self.is_active = True
+        while True:
+            await asyncio.sleep(_INTERVAL_SECONDS)
+            due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
+            if due and await self._clean_logs():
+                self._note([it.id for it in due if it == self.entries.get(it.id)], clean_at=read_wall_ms())
+
+    async def _clean_logs(self) -> bool:
+        """Return whether the logs have lost all that they have now. That takes two later snapshots on each node."""
+        if (ends := await send_purge(self._send, Purge(pads=True))) is None:
+            self.obstacle = _NOT_PURGED
+            await asyncio.sleep(_MAX_PAUSE_SECONDS)
+            return False
+        self.obstacle, pause = "", _INTERVAL_SECONDS
+        while True:
+            await asyncio.sleep(pause)
+            progress = self._follower.progress
+            if any(log.first <= ends[partition] for partition, log in progress.logs.items()):
+                await send_purge(self._send, Purge())
+                pause = min(1.5 * pause, _MAX_PAUSE_SECONDS)
+            elif not ends[EVENT_LOG] or (progress.events and progress.events.first > ends[EVENT_LOG]):
+                # Standbys rewrite their files meanwhile, and the next backup may copy those.
+                await asyncio.sleep(self._rests_until - time.monotonic())
+                return True

@@ -1,0 +1,202 @@
+"""Reads and changes the retention, starts erasures, and reports on them."""
+
+from __future__ import annotations
+
+import secrets
+from http import HTTPStatus
+from itertools import chain
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
+
+from flowplane_engine.contract.changes import make_change, make_etag, merge
+from flowplane_engine.contract.erasures import Erasure, make_digest
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import Router, Since
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.erasure import schemas
+from flowplane_engine.erasure.search import Search, find_start, list_tree
+from flowplane_engine.projection.database import key_range
+from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
+from flowplane_engine.settings.retention import Periods, Retention
+from flowplane_engine.stalls.stall import count_of
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.times import MINUTE, SECOND, to_datetime
+
+if TYPE_CHECKING:
+    from flowplane_engine.erasure.erasures import Erasures
+    from flowplane_engine.events.store import EventStore
+    from flowplane_engine.monitors.monitors import Monitors
+
+# All erasures are one document.
+MAX_ERASURES: Final = 1000
+_MAX_ROOTS: Final = 50_000
+_MAX_LAG_MS: Final = 2 * SECOND
+# The logs wait for the next restore point, and then for a snapshot.
+_CLEANING_MS: Final = 5 * MINUTE
+_SAMPLES: Final = 5
+_ELSEWHERE: Final = "The destinations of exports and webhooks, Kafka topics and existing copies are not erased."
+_CHANGE: Final = make_change("RetentionChange", Periods)
+
+
+class _View(ReadSide, Protocol):
+    erasures: Erasures
+    events: EventStore
+    monitors: Monitors
+    retention: Retention
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](Since("1.7.0", "has a fixed retention, and cannot erase data"))
+
+
+@route("GET", "retention")
+def get_retention(request: _Request) -> schemas.Retention:
+    """Read how long history and events are kept."""
+    return _describe_periods(request.view.retention.periods)
+
+
+@route("PATCH", "retention", own_body=_CHANGE, checks_etag=True)
+def change_retention(request: _Request) -> schemas.Retention:
+    """Change how long history and events are kept.
+
+    A shorter period deletes what is older.
+    """
+    retention = request.view.retention
+    request.check_etag(make_etag(retention.periods))
+    with refusing_invalid(), writing("retention"):
+        retention.entries.put(merge(retention.periods, request.read_change(_CHANGE)))
+    return _describe_periods(retention.periods)
+
+
+def _describe_periods(periods: Periods) -> schemas.Retention:
+    return msgspec.convert({**msgspec.structs.asdict(periods), "etag": make_etag(periods)}, schemas.Retention)
+
+
+@route("POST", "erasures", needs=Scope.READ_VARIABLES, proxy_status=HTTPStatus.ACCEPTED)
+def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.ErasureReport | schemas.ErasurePreview:
+    """Erase instances, or everything with a business key.
+
+    Nothing undoes this, not even a restore. Poll the report at `Location` until its `state` is `clean`.
+    """
+    business_key, follower = body.business_key.strip(), request.view.follower
+    if bool(business_key) == bool(body.instances):
+        raise Refused("Give either a business key, or the keys of instances.")
+    if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
+        detail = "The view does not show the present, so it cannot erase. Nothing was changed. Try again soon."
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
+    erasure, roots = _draft(request, business_key, body.instances)
+    counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
+    if body.dry_run:
+        return schemas.ErasurePreview(**counts, samples=list(map(str, sorted(roots)[:_SAMPLES])))
+    if problem := _find_problem(request, body, erasure):
+        raise Refused(f"{problem} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    with writing("erasure"):
+        request.view.erasures.add(erasure := replace(erasure, requested_by=body.requested_by))
+    return _describe(request, erasure)
+
+
+def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[Erasure, set[int]]:
+    """Return an erasure with its counts, and the keys of its top-level instances."""
+    view, database = request.view, request.database
+    events = None if view.events.is_unused else view.events.database
+    # Nobody could narrow this search down, so it has no time limit.
+    for file in filter(None, (database, events)):
+        file.set_progress_handler(None, 0)
+    secret = next((it.secret for it in view.erasures.entries.values()), secrets.token_bytes(32))
+    roots, monitors = {_find_root(request, key) for key in instances}, view.monitors.definitions.values()
+    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret)
+    if business_key:
+        erasure = replace(
+            erasure,
+            business_key=make_digest(secret, business_key),
+            event_keys=tuple({"subject", *(it.event_key for it in monitors if it.takes_events)}),
+            variable_keys=tuple({(process_id, it.variable_key) for it in monitors for process_id in it.processes}),
+        )
+    search = Search([erasure], business_key)
+    roots.update(*search.find_roots(database))
+    running = [is_running for root in roots for _, is_running in list_tree(database, root)]
+    counts = {
+        "instance_count": len(running),
+        "running_count": sum(running),
+        "message_count": sum(map(len, search.find_messages(database))),
+        "event_count": len(set(chain(*search.find_events(events)))) if events else 0,
+        "case_count": len({step[0] for step in chain(*search.find_steps(events))}) if events else 0,
+    }
+    # In an older backup, an instance may not have its business key yet.
+    starts = {make_digest(secret, root): find_start(database, root) for root in roots}
+    return replace(erasure, roots=starts, counts=counts), roots
+
+
+def _find_root(request: _Request, key: int) -> int:
+    """An instance whose history has expired may be in a backup. A key that is not given out yet is a mistake."""
+    execute = request.database.execute
+    if found := execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (key,)).fetchone():
+        return int(found[0])
+    query = "SELECT min(key) FROM elements WHERE key BETWEEN ? AND ?"
+    if execute(query, (key, key_range(partition_of_key(key))[1])).fetchone()[0] in (None, key):
+        raise not_found(f"The view has no instance {key}. Nothing was changed.")
+    return key
+
+
+def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure) -> str:
+    count, running = erasure.counts["instance_count"], erasure.counts["running_count"]
+    if body.max_instances is not None and count > body.max_instances:
+        return f"This would erase {count_of(count, 'instance')}, more than the confirmed {body.max_instances:,}."
+    if running and not body.cancel_running:
+        return f"This would erase {count_of(running, 'running instance')}. Wait, or confirm with cancel_running."
+    kept = [*request.view.erasures.entries.values(), erasure]
+    if len(kept) > MAX_ERASURES or sum(len(it.roots) for it in kept) > _MAX_ROOTS:
+        return (
+            f"A cluster keeps at most {MAX_ERASURES:,} erasures with {_MAX_ROOTS:,} top-level instances. "
+            "Delete the reports of those whose data is in no backup any more."
+        )
+    return ""
+
+
+def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
+    expected_at = max((erasure.erased_at or erasure.created_at) + _CLEANING_MS, read_wall_ms() + MINUTE)
+    obstacle = "" if erasure.clean_at else request.view.erasures.obstacle
+    report = {
+        **erasure.counts,
+        "id": erasure.id,
+        "state": "clean" if erasure.clean_at else "erased" if erasure.erased_at else "erasing",
+        "requested_by": erasure.requested_by,
+        "created_at": to_datetime(erasure.created_at),
+        "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
+        "log_clean_at": to_datetime(erasure.clean_at or expected_at),
+        "notes": [*filter(None, [obstacle]), _ELSEWHERE],
+    }
+    return msgspec.convert(report, schemas.ErasureReport)
+
+
+def _find(request: _Request) -> Erasure:
+    if (erasure := request.view.erasures.entries.get(request.name)) is None:
+        raise not_found("This cluster has no such erasure.")
+    return erasure
+
+
+@route("GET", "erasures")
+def list_erasures(request: _Request) -> schemas.ErasureReports:
+    """List erasures."""
+    items = [_describe(request, it) for it in request.view.erasures.entries.values()]
+    return {"items": items[::-1], "total": len(items)}
+
+
+@route("GET", "erasures/{erasure_id}")
+def get_erasure(request: _Request) -> schemas.ErasureReport:
+    """Read an erasure's report."""
+    return _describe(request, _find(request))
+
+
+@route("DELETE", "erasures/{erasure_id}")
+def delete_erasure(request: _Request) -> None:
+    """Delete an erasure's report.
+
+    A restore then no longer applies it, so Flowplane's API refuses while a backup may have the data.
+    """
+    if not (erasure := _find(request)).clean_at:
+        raise Refused("This erasure has not finished. Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    with writing("erasures"):
+        request.view.erasures.entries.delete(erasure.id)

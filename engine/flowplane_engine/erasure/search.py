@@ -1,0 +1,157 @@
+"""Finds the rows that erasures name. No index helps with a digest, so each table is read in portions."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.contract.erasures import make_digest
+from flowplane_engine.events.keys import find_key, split_path
+from flowplane_engine.monitors.event_steps import locate_key
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator, Sequence
+
+    from flowplane_engine.contract.erasures import Erasure
+
+_AT_ONCE: Final = 1000
+# An event may have a megabyte.
+_EVENTS_AT_ONCE: Final = 50
+# An instance from a snapshot has the snapshot's time instead of its start.
+_START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
+
+
+class Search:
+    """Each `find_` method yields the matches of one portion, so that its caller can pause.
+
+    Attributes:
+        matched: the ids of the erasures that have matched something.
+    """
+
+    def __init__(self, erasures: Sequence[Erasure], business_key: str = "") -> None:
+        """With the text of the only business key, SQLite skips most rows."""
+        self.matched: set[str] = set()
+        self._secrets = {it.secret for it in erasures}
+        self._until = max(it.created_at for it in erasures)
+        self._has_keys = any(it.business_key for it in erasures)
+        self._has_roots = any(it.roots for it in erasures)
+        self._event_keys = {path for it in erasures for path in it.event_keys}
+        self._variable_keys = {place for it in erasures for place in it.variable_keys}
+        self._by_digest: dict[str, list[Erasure]] = {}
+        for erasure in erasures:
+            for digest in (erasure.business_key, *erasure.roots):
+                self._by_digest.setdefault(digest, []).append(erasure)
+        # JSON may escape any other character.
+        self._hint = max(re.findall("[A-Za-z0-9]+", business_key), key=len, default="")
+
+    def names(self, value: str | int | None, time: int, place: object = None) -> bool:
+        """Return whether a business key or an instance's key was erased at or after this time."""
+        if not value or time > self._until:
+            return False
+        value = value.strip() if isinstance(value, str) else value
+        found = [
+            it.id
+            for secret in self._secrets
+            for digest in [make_digest(secret, value)]
+            for it in self._by_digest.get(digest, ())
+            if not time or it.roots.get(digest, 0) in (0, time)
+            if time <= it.created_at and (place is None or place in (*it.event_keys, *it.variable_keys))
+        ]
+        self.matched.update(found)
+        return bool(found)
+
+    def find_roots(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of top-level instances, some of them repeatedly."""
+        root, of_instance = "coalesce(root, key)", "CROSS JOIN instances ON key = instance"
+        if self._has_roots:
+            for rows in _scan(
+                database, "key", f"{root}, {_START.format('coalesce(i.root, i.key)')} FROM instances i WHERE 1"
+            ):
+                yield [key for _, key, time in rows if self.names(key, time)]
+        query = f"{root}, id, started_at FROM business_ids {of_instance} WHERE {self._may_match('id')}"
+        for rows in _scan(database, "instance", query):
+            yield [key for _, key, text, time in rows if self.names(text, time)]
+        for process_id, path in self._variable_keys:
+            name, *members = split_path(path)
+            query = f"""{root}, value, changed_at FROM instances NOT INDEXED CROSS JOIN variables
+                ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match("value")}"""
+            for rows in _scan(database, "key", query, (name, process_id)):
+                yield [key for _, key, it, time in rows if self.names(find_key(it, members), time, (process_id, path))]
+
+    def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of messages."""
+        query = f"correlation_key, published_at FROM messages WHERE {self._may_match('correlation_key')}"
+        for rows in _scan(database, "key", query):
+            yield [key for key, text, time in rows if self.names(text, time)]
+
+    def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str]]]:
+        """Yield names with correlation keys."""
+        query = f"SELECT * FROM topics WHERE (name, correlation_key) > (?, ?) ORDER BY 1, 2 LIMIT {_AT_ONCE}"
+        after = "", ""
+        while self._has_keys and (rows := database.execute(query, after).fetchall()):
+            yield [(name, text) for name, text, time in rows if self.names(text, time)]
+            after = rows[-1][:2]
+
+    def find_events(self, database: sqlite3.Connection, after: int = 0) -> Iterator[list[int]]:
+        """Yield the numbers of outside events, some of them repeatedly."""
+        for path in self._event_keys:
+            column, read_key = locate_key(path)
+            query = f"{column}, received_at FROM events WHERE received_at <= ? AND {self._may_match(column)}"
+            for rows in _scan(database, "number", query, (self._until,), after, _EVENTS_AT_ONCE):
+                keys = ((number, read_key(it) if column == "content" else it, time) for number, it, time in rows)
+                yield [number for number, key, time in keys if self.names(key, time, path)]
+
+    def find_steps(self, database: sqlite3.Connection) -> Iterator[list[tuple[Any, ...]]]:
+        """Yield the ids of the monitors' steps. These may have outlived their events and instances."""
+        if not has_cases(database):
+            return
+        # An event's own time is its sender's word.
+        steps = """SELECT case_number, s.time, rank, origin, coalesce(received_at, min(s.time, ?)) FROM monitor_steps s
+            LEFT JOIN events ON instance IS NULL AND number = origin WHERE case_number = ?"""
+        for rows in _scan(database, "number", f"key, changed_at FROM monitor_cases WHERE {self._may_match('key')}"):
+            yield [
+                step[:4]
+                for number, key, changed_at in rows
+                if any(make_digest(secret, key) in self._by_digest for secret in self._secrets)
+                for step in database.execute(steps, (changed_at, number)).fetchall()
+                if self.names(key, step[4])
+            ]
+        query = "SELECT case_number, time, rank, origin FROM monitor_steps WHERE instance = ?"
+        for rows in _scan(database, "instance", "time FROM monitor_steps WHERE 1") if self._has_roots else ():
+            erased = [key for key, time in dict(rows).items() if self.names(key, time)]
+            yield [step for key in erased for step in database.execute(query, (key,)).fetchall()]
+
+    def _may_match(self, column: str) -> str:
+        return f"instr({column}, '{self._hint}')" if self._hint else str(int(self._has_keys))
+
+
+def has_cases(database: sqlite3.Connection) -> bool:
+    """Return whether the file of events has any case."""
+    has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'monitor_cases'").fetchone()
+    return bool(has_table and database.execute("SELECT 1 FROM monitor_cases").fetchone())
+
+
+def find_start(database: sqlite3.Connection, key: int) -> int:
+    """Return when an instance has started, or 0 if that is not known."""
+    return int(database.execute(f"SELECT {_START.format('?')}", (key,)).fetchone()[0])
+
+
+def list_tree(database: sqlite3.Connection, root: int) -> list[tuple[int, bool]]:
+    """Return a tree's instances, the top-level one last, and whether each runs."""
+    query = "SELECT key, state = 'active' FROM instances WHERE key = ?1 OR root = ?1"
+    return sorted(database.execute(query, (root,)), reverse=True)
+
+
+def _scan(
+    database: sqlite3.Connection,
+    key: str,
+    rest: str,
+    values: Sequence[object] = (),
+    after: int = 0,
+    limit: int = _AT_ONCE,
+) -> Iterator[list[Any]]:
+    query = f"SELECT {key}, {rest} AND {key} > ? ORDER BY {key} LIMIT {limit}"
+    while rows := database.execute(query, (*values, after)).fetchall():
+        yield rows
+        after = rows[-1][0]

@@ -1,0 +1,100 @@
+"""Applies erasures to this view's files. A repetition does no harm."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+
+import msgspec
+
+from flowplane_engine.contract.erasures import PURGE_PATH, Purge
+from flowplane_engine.contract.protocol import Command, Response
+from flowplane_engine.erasure import removal
+from flowplane_engine.erasure.search import Search, list_tree
+from flowplane_engine.projection.database import transaction
+from flowplane_engine.repairs.actions import Cancel
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable, Iterator
+
+    from flowplane_engine.events.store import EventStore
+
+_Item = TypeVar("_Item")
+Send: TypeAlias = "Callable[[Command], Awaitable[Response]]"
+_AT_ONCE: Final = 500
+
+
+async def send_purge(send: Send, purge: Purge) -> dict[int, int] | None:
+    """Return where each log ends afterwards, or None if the engine cannot do it now."""
+    response = await send(Command("POST", PURGE_PATH, msgspec.json.encode(purge)))
+    return msgspec.json.decode(response.body, type=dict[int, int]) if response.status == HTTPStatus.OK else None
+
+
+class Sweeper:
+    """One pass. Each method pauses between portions, so that the view goes on answering."""
+
+    def __init__(self, database: sqlite3.Connection, events: EventStore, search: Search) -> None:
+        self._database = database
+        self._events = events.database if events.exists else None
+        self._search = search
+
+    async def sweep_messages(self, send: Send | None) -> bool:
+        """Delete messages, with `send` also from the engine, and return whether that has worked."""
+        database = self._database
+        for keys in self._search.find_messages(database):
+            # The engine also keeps a received message until it expires.
+            if keys and send is not None and await send_purge(send, Purge(keys)) is None:
+                return False
+            with transaction(database):
+                database.executemany("DELETE FROM messages WHERE key = ?", zip(keys))
+            await asyncio.sleep(0)
+        return True
+
+    async def sweep_instances(self, send: Send | None) -> bool:
+        """Delete the trees that have ended, cancel the others with `send`, and return whether none is left."""
+        database, ended, is_done = self._database, list[int](), True
+        for root in await _collect(self._search.find_roots(database)):
+            tree = list_tree(database, root)
+            if not any(is_running for _, is_running in tree):
+                ended += [key for key, _ in tree]
+                continue
+            is_done = False
+            if send is not None:
+                await send(*Cancel().plan(database, root))
+        for first in range(0, len(ended), _AT_ONCE):
+            removal.remove_instances(database, self._events, ended[first : first + _AT_ONCE])
+            await asyncio.sleep(0)
+        return is_done
+
+    async def sweep_events(self, after: int = 0) -> bool:
+        """Delete outside events after this number, and return whether there were any."""
+        if self._events is None or not (numbers := await _collect(self._search.find_events(self._events, after))):
+            return False
+        removal.remove_events(self._events, numbers)
+        return True
+
+    async def sweep_mentions(self) -> None:
+        """Delete the cases, topics and texts that have a business key."""
+        search = self._search
+        if self._events is not None:
+            for steps in search.find_steps(self._events):
+                removal.remove_steps(self._events, steps)
+                await asyncio.sleep(0)
+        topics = await _collect(search.find_topics(self._database))
+        self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
+        # An alert may go on quoting later data with the same key, which says nothing about the logs.
+        matched = set(search.matched)
+        removal.redact_alerts(
+            self._database, lambda text, time: any(search.names(it, time) for it in removal.list_quotes(text))
+        )
+        search.matched = matched
+
+
+async def _collect(portions: Iterator[list[_Item]]) -> set[_Item]:
+    found: set[_Item] = set()
+    for portion in portions:
+        found.update(portion)
+        await asyncio.sleep(0)
+    return found

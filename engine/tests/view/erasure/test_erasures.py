@@ -1,0 +1,163 @@
+"""What an erasure and the retention delete from the view, and what they leave."""
+
+import asyncio
+import json
+
+import pytest
+from flowplane_engine.connectors.webhook.channel import Webhook
+from flowplane_engine.erasure import routes
+from flowplane_engine.projection.database import clear_tables
+from flowplane_engine.projection.projection import Projection
+from flowplane_engine.storage.records import StoredBatch
+from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
+from tests.bpmn.build import call, end, process, service_task, start
+from tests.view.monitors.scenario import MonitorScenario
+
+ANN = "änn.o'neil@example.org"
+DAY = 86_400
+
+
+@pytest.fixture
+def scenario(tmp_path):
+    child = process(start(), service_task("pay"), end(), process_id="child")
+    scenario = MonitorScenario(tmp_path, child, process(start(), call("call", "child"), end()))
+    scenario.define(processes=["process"], variable_key="customer.mail", event_key="data.mail")
+    return scenario
+
+
+def run(scenario, variables=None, **options):
+    key = scenario.start(variables, **options)
+    scenario.complete("pay")
+    return key
+
+
+def apply(scenario):
+    scenario.catch_up()
+    scenario.view.erasures.is_active = True
+    asyncio.run(scenario.view.erasures.apply())
+    scenario.catch_up()
+
+
+def erase(scenario, **body):
+    scenario.catch_up()
+    report = scenario.change(path="erasures", **body)
+    apply(scenario)
+    return report
+
+
+def dump(scenario):
+    files = scenario.database, scenario.view.events.database
+    query = "SELECT name FROM sqlite_master WHERE type = 'table'"
+    return repr([it.execute(f"SELECT * FROM {name}").fetchall() for it in files for (name,) in it.execute(query)])
+
+
+def test_a_business_id_outlives_a_snapshot_and_needs_the_right_to_read_variables(scenario):
+    key = scenario.start(business_id=ANN)
+    scenario.start()
+    scenario.restore_from_snapshot()
+    scenario.rebuild_from_snapshot()
+    assert scenario.keys(business_id=ANN) == scenario.keys(root=key)
+    assert scenario.ask(f"instances/{key}")["business_id"] == ANN
+    viewer = frozenset({"workflows:read"})
+    assert b"neil" not in scenario.request("instances", viewer).body
+    assert scenario.request("instances", viewer, business_id=ANN).status == 403
+
+
+def test_a_business_key_erases_its_instances_events_and_cases_and_nothing_else(scenario, tmp_path):
+    run(scenario, {"note": "neil"}, business_id=ANN)
+    run(scenario, {"customer": {"mail": ANN}})
+    other = run(scenario, {"customer": {"mail": "bob"}}, business_id="bob")
+    pairs = (ANN, "order-1"), (None, ANN), ("bob", "bob")
+    scenario.send(*(scenario.event(subject, "placed", data={"mail": mail}) for subject, mail in pairs))
+    preview = erase(scenario, business_key=f" {ANN}\n", dry_run=True)
+    assert [preview[f"{it}_count"] for it in ("instance", "event", "case")] == [4, 2, 1]
+    assert len(scenario.keys()) == 6
+
+    report = erase(scenario, business_key=ANN)
+    assert scenario.ask(f"erasures/{report['id']}")["state"] == "erased"
+    assert (scenario.keys(), scenario.case_keys()) == (scenario.keys(root=other), ["bob"])
+    assert "neil" not in dump(scenario) + (tmp_path / "erasures.json").read_text()
+    assert scenario.view.events.database.execute("SELECT count FROM event_types").fetchall() == [(1,)]
+
+
+def test_records_that_are_read_again_are_erased_again_and_later_ones_stay(scenario):
+    run(scenario, business_id=ANN)
+    earlier = StoredBatch(scenario.now, list(scenario.log))
+    erase(scenario, business_key=ANN)
+    scenario.send(scenario.event(ANN, "old", data={"mail": ANN}))
+    apply(scenario)
+    assert "neil" not in dump(scenario)
+
+    clear_tables(scenario.database)
+    scenario.projection = Projection(scenario.database)
+    scenario.projection.store_batches([earlier], scenario.position)
+    scenario.wait(1)
+    later = run(scenario, business_id=ANN)
+    scenario.send(scenario.event(ANN, "new", ago=DAY, data={"mail": ANN}))
+    scenario.restart()
+    apply(scenario)
+    assert (len(scenario.keys()), scenario.keys(order="asc")[0], scenario.path(ANN)) == (2, later, ["new"])
+
+
+def test_another_clusters_instance_with_the_same_key_stays(scenario):
+    erase(scenario, instances=[run(scenario)])
+    clear_tables(scenario.database)
+    Projection(scenario.database).store_batches([StoredBatch(scenario.now - 5, scenario.log)], scenario.position)
+    apply(scenario)
+    assert len(scenario.keys()) == 2
+
+
+def test_alerts_and_deliveries_lose_the_error_of_an_erased_instance(scenario):
+    key, alerts = scenario.start(), scenario.view.alerts
+    (job,) = scenario.take("pay")
+    scenario.do(scenario.engine.fail_job, job.key, 0, message=f"No card of {ANN}")
+    for seconds in (0, 200, 400):
+        alerts.evaluator.evaluate(scenario.view.find_stalls(scenario.now), scenario.now, seconds, is_complete=True)
+    alerts.add_webhook(Webhook(url="https://example.org", name="Hook", created_at=0))
+    assert b"neil" in scenario.database.execute("SELECT body FROM deliveries").fetchone()[0]
+    scenario.do(scenario.engine.cancel_instance, key)
+    erase(scenario, instances=[str(key)])
+    assert "neil" not in dump(scenario)
+    assert scenario.ask("alerts")["items"][0]["stall"]["summary"] == "Erased"
+
+
+def test_a_mistake_erases_nothing(scenario, monkeypatch):
+    ended, running = run(scenario), scenario.start()
+    for body, status in (
+        ({"business_key": " "}, 400),
+        ({"business_key": "a", "instances": [ended]}, 400),
+        ({"instances": [ended, running + 1000]}, 404),
+        ({"instances": [ended, running]}, 409),
+        ({"instances": [ended], "max_instances": 1}, 409),
+    ):
+        assert scenario.request("erasures", method="POST", body=body).status == status
+    assert scenario.ask("erasures")["total"] == 0
+    report = erase(scenario, business_key=str(ended))
+    assert len(scenario.keys()) == 4
+    assert scenario.request(f"erasures/{report['id']}", method="DELETE").status == 409
+    monkeypatch.setattr(routes, "MAX_ERASURES", 1)
+    assert "at most" in scenario.request("erasures", method="POST", body={"business_key": "a"}).detail
+
+
+@pytest.mark.parametrize("days", [1, 200])
+def test_the_retention_decides_when_history_and_events_go(scenario, days):
+    run(scenario, {"customer": {"mail": ANN}}, business_id=ANN)
+    scenario.send(scenario.event(ANN, "placed"))
+    scenario.change("PATCH", "retention", completed_days=days, event_days=days)
+    scenario.restart()
+    for seconds, count in ((days * DAY - 1000, 1), (2000, 0)):
+        scenario.wait(seconds)
+        scenario.catch_up()
+        list(delete_expired(scenario.view)), list(keep_within_disk(scenario.view))
+        assert len(scenario.keys(process="process")) == len(scenario.case_keys()) == count
+        assert len(scenario.ask("events")["items"]) == count
+    assert "neil" not in dump(scenario)
+
+
+def test_the_retention_refuses_bad_changes_and_keeps_everything_while_it_is_damaged(scenario, tmp_path):
+    etag = scenario.ask("retention")["etag"]
+    for days, status in ((0, 400), (3651, 400), (1.5, 400), (None, 400), (400, 200), (5, 412)):
+        assert scenario.request("retention", method="PATCH", body={"event_days": days}, if_match=etag).status == status
+    (tmp_path / "retention.json").write_text(json.dumps([{"event_days": "?"}]))
+    scenario.view.retention.reload()
+    assert scenario.ask("retention")["event_days"] == 3650
