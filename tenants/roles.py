@@ -88,7 +88,8 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CLUSTERS_READ: "Read clusters, operations, backups and env files. Changes to them need this scope too.",
     Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters.",
     Permission.CLUSTERS_DELETE: (
-        "Delete clusters and backups, undo a deletion, restore in place, keep fewer backups, and turn off protection."
+        "Delete clusters and backups, undo a deletion, restore in place, keep fewer backups, and turn off protection. "
+        "With workflows:write, also erase workflow data and change its retention."
     ),
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",

@@ -159,6 +159,14 @@ class ViewEngine:
         delivery = self.request("POST", f"/view/v1/webhooks/{webhook_id}/test").json()
         return {"webhook_id": webhook_id, "delivery_id": str(delivery["id"])}
 
+    def add_erasure(self, *, waits=False):
+        """Erase a business key that nothing has, and perhaps wait until the log is clean."""
+        erasure_id = self.request("POST", "/view/v1/erasures", json={"business_key": "nobody"}).json()["id"]
+        path = f"/view/v1/erasures/{erasure_id}"
+        if waits:
+            wait_for(lambda: self.request("GET", path).json()["state"] == "clean" or None, seconds=60, what="The log")
+        return {"erasure_id": erasure_id}
+
     def add_export(self, kind="search"):
         body = {"kind": kind, "destination": self.destination if kind == "search" else {"url": self.webhook_url}}
         return {"export_id": self.request("POST", "/view/v1/exports", json=body).json()["id"]}

@@ -27,6 +27,7 @@ TOPICS = {
     "docs/run/changing-a-cluster.md": ("cluster", "operation"),
     "docs/run/comparison.md": ("view_monitor_comparison", "view_monitor_model"),
     "docs/run/console.md": ("clusters", "find", "notifications"),
+    "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/view.md": ("view_",),

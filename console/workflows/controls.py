@@ -14,7 +14,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.views.common import status_of
-from console.workflows.page import ViewPage, view_page
+from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.words import count_of
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
@@ -28,32 +28,37 @@ _SHORTAGES = {
 }
 
 
-class _LimitField(forms.IntegerField):
+class CountField(forms.IntegerField):
     """Reads 2,000,000 and 2.000.000 alike. Django would read 2.000 as 2."""
 
-    def __init__(self, name: str, label: str, help_text: str) -> None:
-        low, high = (members_of("EngineLimits")[name][bound] for bound in ("minimum", "maximum"))
+    def __init__(self, member: Json, unit: str, **options: Any) -> None:
+        """`member` is from the view's contract. `unit` is a pattern for what may follow the number."""
         widget = forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"})
-        super().__init__(min_value=low, max_value=high, label=label, help_text=help_text, required=False, widget=widget)
-        self._unit = "mb" if name.endswith("megabytes") else "steps"
+        super().__init__(min_value=member["minimum"], max_value=member["maximum"], widget=widget, **options)
+        self._unit = unit
 
     def to_python(self, value: Any) -> int | None:
-        text = str(value or "").strip().lower().removesuffix(self._unit).strip()
+        text = re.sub(f"({self._unit})$", "", str(value or "").strip().lower()).strip()
         return super().to_python(
             re.sub(r"\D", "", text) if re.fullmatch(r"[1-9]\d{0,2}([\s.,'’_]\d{3})+", text) else text
         )
 
 
+def _make_limit(name: str, label: str, help_text: str) -> CountField:
+    unit = "mb" if name.endswith("megabytes") else "steps"
+    return CountField(members_of("EngineLimits")[name], unit, label=label, help_text=help_text, required=False)
+
+
 class LimitsForm(forms.Form):
     """An empty field means the default."""
 
-    instance_megabytes = _LimitField(
+    instance_megabytes = _make_limit(
         "instance_megabytes",
         "Memory of one instance, in MB",
         "With all that it has called. A larger one gets an incident at its next step.",
     )
-    chain_steps = _LimitField("chain_steps", "Steps without a wait", "An instance that does more gets an incident.")
-    message_megabytes = _LimitField(
+    chain_steps = _make_limit("chain_steps", "Steps without a wait", "An instance that does more gets an incident.")
+    message_megabytes = _make_limit(
         "message_megabytes",
         "Buffered messages, in MB",
         "Beyond this, a message that nobody waits for is rejected. None is deleted.",

@@ -34,6 +34,7 @@ _LABELS = {
     "definition": "One version",
     "element": "At the step {}",
     "root": "Instance {} and those it calls",
+    "business_id": "The business id is “{}”",
     "message": "An incident’s message contains “{}”",
 }
 _LISTS = ("variable", "key", "incident")
@@ -53,6 +54,7 @@ class InstanceFilterForm(forms.Form):
     stall = forms.CharField(required=False)
     root = forms.CharField(required=False)
     message = forms.CharField(required=False)
+    business_id = forms.CharField(required=False)
 
     def __init__(self, query: Any, others: tuple[str, ...], *, allows_empty: bool = True) -> None:
         """`others` are the page's own parameters. Only a search form has a reason to send empty ones."""

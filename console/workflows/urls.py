@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import alerts, controls, decoder, exports, instances, lists, overview, repairs, sources
+from console.workflows import alerts, controls, decoder, erasures, exports, instances, lists, overview, repairs, sources
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -36,6 +36,10 @@ urlpatterns = [
     path(f"{_VIEW}/exports/<slug:export_id>/delete", exports.export_delete, name="view_export_delete"),
     path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
     path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),
+    path(f"{_VIEW}/retention", erasures.retention, name="view_retention"),
+    path(f"{_VIEW}/retention/change", erasures.retention_change, name="view_retention_change"),
+    path(f"{_VIEW}/erasures/new", erasures.erasure_new, name="view_erasure_new"),
+    path(f"{_VIEW}/erasures/<slug:erasure_id>", erasures.erasure, name="view_erasure"),
     path(f"{_VIEW}/pause-process", controls.pause, {"is_paused": True}, name="view_pause"),
     path(f"{_VIEW}/resume-process", controls.pause, {"is_paused": False}, name="view_resume"),
     path(f"{_VIEW}/cancel-instances", controls.remove, {"noun": "instance"}, name="view_cancel_instances"),

@@ -28,6 +28,7 @@ class Feature(Enum):
     REST = auto()
     VIEW = auto()
     NODE_LIST = auto()  # a token for the view may list the nodes
+    ERASURES = auto()  # also business ids and an adjustable retention
     LIMITS = auto()  # adjustable limits and paused processes
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
@@ -77,7 +78,7 @@ TABLE = (
         "1.7.0",
         EngineKind.OWN,
         data_format=5,
-        adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS, Feature.KEPT_HISTORY),
+        adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS, Feature.KEPT_HISTORY, Feature.ERASURES),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )

@@ -17,7 +17,12 @@ from tenants.roles import Permission
 
 _REPAIR_TYPES = ("retry", "cancel", "set_variables", "move", "migrate")
 _REPAIR_COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
-_GENERATED_IDS = {"webhook": "wh_[0-9a-f]{16}", "export": "ex_[0-9a-f]{16}", "source": "so_[0-9a-f]{16}"}
+_GENERATED_IDS = {
+    "webhook": "wh_[0-9a-f]{16}",
+    "export": "ex_[0-9a-f]{16}",
+    "source": "so_[0-9a-f]{16}",
+    "erasure": "er_[0-9a-f]{16}",
+}
 
 
 class Rule(NamedTuple):
@@ -57,6 +62,11 @@ def _count(removed: Json) -> Changes:
     return {"count": (None, int(removed["count"]))}
 
 
+def _count_erased(report: Json) -> Changes:
+    counts = {f"{noun}s": (None, int(report[f"{noun}_count"])) for noun in ("instance", "message", "event", "case")}
+    return {**_id_of("erasure")(report), **counts}
+
+
 # A webhook's messages show what the view does, and the responses about a monitor show its figures.
 _READ = Permission.WORKFLOWS_READ
 RULES = {
@@ -83,6 +93,9 @@ RULES = {
     "delete_monitor_model": Rule("cluster.monitor_model_deleted", needs=_READ),
     # A higher limit lifts a guard.
     "set_engine_limits": Rule("cluster.limits_changed", needs=Permission.CLUSTERS_DELETE),
+    "change_retention": Rule("cluster.retention_changed", needs=Permission.CLUSTERS_DELETE),
+    "start_erasure": Rule("cluster.data_erased", of_response=_count_erased, needs=Permission.CLUSTERS_DELETE),
+    "delete_erasure": Rule("cluster.erasure_deleted", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE),
     "pause_process": Rule("cluster.process_paused"),
     "resume_process": Rule("cluster.process_resumed"),
     "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),

@@ -10,13 +10,14 @@ from urllib.parse import quote, urlencode
 
 from django.db import transaction
 
-from common.errors import InvalidRequest, NotFound
+from common.errors import Conflict, InvalidRequest, NotFound
 from provisioning import policy
 from provisioning.errors import NoView, OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
 from provisioning.workflows.calls import encode, send
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
+from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter, list_samples, read_conditions
 from provisioning.workflows.reads import query
 from tenants import audit
@@ -45,6 +46,10 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
+    if operation == "start_erasure":
+        return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
+    if operation == "delete_erasure":
+        _check_no_backup_has(actor, cluster, str(name))
     return _run(actor, cluster, route, str(name), content, _check_precondition(cluster, route, if_match))
 
 
@@ -67,6 +72,12 @@ def _check_name(route: ViewRoute, name: str) -> None:
             raise InvalidRequest(f"A {noun}’s id is a number.", field=f"{noun}_id")
     if "{monitor_id}" in route.path and not re.fullmatch("[a-z0-9-]+", name):
         raise NotFound("This cluster has no such monitor.")
+
+
+def _check_no_backup_has(actor: Actor, cluster: ClusterDetail, erasure_id: str) -> None:
+    actor.require(Permission.CLUSTERS_READ)
+    if not query(actor, cluster, f"erasures/{quote(erasure_id, safe='', errors='replace')}")["backups"]["is_clean"]:
+        raise Conflict("The log or a backup may still have the data, so a restore needs this erasure. See its report.")
 
 
 def _check_precondition(cluster: ClusterDetail, route: ViewRoute, if_match: str | None) -> str | None:

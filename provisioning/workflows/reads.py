@@ -8,6 +8,7 @@ from urllib.parse import quote, urlencode
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import send
 from provisioning.workflows.contract import Json, find_read_route
+from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -27,4 +28,7 @@ def query(
     route = find_read_route(path)
     check_filter(cluster.situation.release, parameters or {}, route.query)
     encoded = urlencode(parameters or {}, doseq=True, errors="replace")
-    return send(actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else ""))
+    response = send(
+        actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else "")
+    )
+    return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response

@@ -80,6 +80,10 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
     "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
+    "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
+    "/clusters/<uuid:cluster_id>/view/retention/change": {
+        f"{kind}_days": 100 for kind in ("completed", "troubled", "message", "event")
+    },
     "/clusters/<uuid:cluster_id>/view/new-monitor": {"name": "More", "type_patterns": "order.*"},
     f"/{_MONITOR}/change": {"name": "Renamed", "type_patterns": "order.*"},
     f"/{_MONITOR}/model": {"file": SimpleUploadedFile("orders.bpmn", ORDER_MODEL)},
@@ -126,6 +130,10 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         engine.delete_exports()
         if "export_id" in route.pattern:
             ids |= engine.add_export("events")
+        if "<str:erasure_id>" in route.pattern:
+            Cluster.objects.filter(pk=cluster_id).update(archive_days=0)
+            acorns.cluster.backups.update(state="removed")
+            ids |= engine.add_erasure(waits=True)
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
         if "source_id" in route.pattern:

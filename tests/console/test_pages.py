@@ -112,6 +112,7 @@ def test_another_organizations_objects_return_404(
         "action": "retry",
         "webhook_id": "wh_1",
         "delivery_id": 1,
+        "erasure_id": "er_1",
         "export_id": "ex_1",
         "source_id": "so_1",
         "name": "no-such-page",

@@ -19,6 +19,10 @@ CONSOLE_PAGES = (
     "exports/new",
     "limits",
     "limits/change",
+    "retention",
+    "retention/change",
+    "erasures/new?instance={instance_key}",
+    "instances?business_id={request_text}",
     "pause-process?name={process_id}",
     "cancel-instances?name={process_id}",
     "delete-messages?name={message_name}",
@@ -50,6 +54,9 @@ QUESTIONS = (
     *monitor_requests.QUESTIONS,
     "overview",
     "stalls",
+    "retention",
+    "erasures",
+    "instances?business_id={request_text}",
     "limits",
     "processes",
     "processes/{process_id}",
@@ -74,6 +81,7 @@ QUESTIONS = (
 REFUSED = {
     **monitor_requests.REFUSED,
     "processes/{request_text}": 404,
+    "erasures/{request_text}": 404,
     "instances/{request_text}": 400,
     "instances/{instance_key}/{request_text}": 404,
     "instances?{request_text}=1": 400,
@@ -126,7 +134,19 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._use_controls(text)
+        self._erase(text)
         self.expect(200, "POST", "rebuild")
+
+    def _erase(self, text):
+        """Erase a business key that nothing has, because the other requests need the data."""
+        self.expect(400, "PATCH", "retention", {"event_days": text})
+        self.expect(200, "PATCH", "retention", {"event_days": 91})
+        self.expect(200, "POST", "erasures?dry_run=true", {"business_key": self._names["correlation_key"]})
+        self.expect(409, "POST", "erasures", {"instances": [self.instance_key]})
+        report = self.expect(202, "POST", "erasures", {"business_key": f"{text}-erased"}).json()
+        self.expect(200, "GET", f"erasures/{report['id']}")
+        assert self.submit("erasures/new", business_key=f"{text}-erased", confirmed=0)
+        self.expect(404, "DELETE", "erasures/{request_text}")
 
     def _use_controls(self, text):
         self.expect(200, "POST", "processes/{process_id}/pause")

@@ -1,0 +1,92 @@
+"""Retention and erasure through the REST API and the console, and the report on backups."""
+
+from datetime import timedelta
+
+import pytest
+
+from embedded.http_client import wait_for
+from provisioning.selectors.erased_backups import Remains, StoredBackups
+from tenants.db_time import database_now
+from tenants.models import AuditEvent
+from tests.conftest import set_role
+from tests.console.pages import text_of
+from tests.provisioning.rows import make_backup
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = pytest.mark.django_db
+KEY = "<b>ann@example.org"
+
+
+@pytest.fixture
+def view(cluster, view_engine):
+    view_engine.serve(cluster)
+    return f"/clusters/{cluster.pk}/view"
+
+
+@pytest.mark.product
+@pytest.mark.engine
+def test_the_console_erases_after_a_confirmation_and_the_audit_trail_only_counts(
+    view, view_engine, cluster, api, browser, alice
+):
+    backup, client, pages = make_backup(cluster), api(alice), browser(alice)
+    view_engine.deploy("orders")
+    view_engine.command("process-instances", {"processDefinitionId": "orders", "businessId": KEY})
+    (instance,) = client.get(f"/api/v1{view}/instances", {"business_id": KEY}).json()["items"]
+    assert "ann@example.org" in text_of(pages, f"{view}/instances/{instance['key']}")
+    form, fields = f"{view}/erasures/new", {"business_key": KEY}
+    preview = pages.post(form, fields).text
+    assert "Cancel 1 running instance" in preview
+    assert KEY not in preview
+    assert "Nothing was changed" in pages.post(form, fields | {"confirmed": 1}).text
+
+    report = pages.post(form, fields | {"confirmed": 1, "cancel_running": "on"}).url
+
+    wait_for(lambda: client.get(f"/api/v1{report}").json()["erased_at"], seconds=60, what="The erasure")
+    assert client.get(f"/api/v1{view}/instances/{instance['key']}").status_code == 404
+    assert client.get(f"/api/v1{report}").json()["backups"]["to_delete"] == [str(backup.pk)]
+    assert client.delete(f"/api/v1{report}").status_code == 409
+    assert "1 backup" in text_of(pages, report)
+    assert report in text_of(pages, f"{view}/retention")
+    set_role("flowplane_system")
+    changes = AuditEvent.objects.get(action="cluster.data_erased").changes
+    assert set(changes) == {"erasure", "instances", "messages", "events", "cases"}
+
+
+@pytest.mark.product
+@pytest.mark.engine
+def test_a_shorter_retention_needs_a_confirmation_of_that_number(view, api, browser, alice):
+    client, pages, form = api(alice), browser(alice), f"{view}/retention/change"
+    days = {"completed_days": "1,000 days", "troubled_days": 30, "message_days": 30, "event_days": 10}
+    days["confirmed"] = pages.post(form, days).context["confirmed"]
+    pages.post(form, days | {"event_days": 1})
+    before = client.get(f"/api/v1{view}/retention").json()
+    assert before["event_days"] == 90
+
+    pages.post(form, days)
+
+    assert client.get(f"/api/v1{view}/retention").json()["completed_days"] == 1000
+    stale = client.patch(f"/api/v1{view}/retention", {}, format="json", headers={"If-Match": before["etag"]})
+    assert stale.status_code == 412
+
+
+def test_the_report_tells_the_backups_that_expire_from_those_that_stay(cluster, alice):
+    now, day = database_now(), timedelta(days=1)
+    cluster.backup_every_hours, cluster.backups_kept, cluster.archive_days = 24, 5, 0
+    old = {"created_at": now - 2 * day}
+    staying = [
+        make_backup(cluster, **old),
+        make_backup(cluster, reason="scheduled", verified_at=now, **old),
+        make_backup(cluster, reason="point_in_time", as_of=now - 2 * day),
+    ]
+    make_backup(cluster, state="removed", **old)
+    make_backup(cluster, reason="scheduled", **old)
+    make_backup(cluster, reason="scheduled")
+
+    remains = StoredBackups(alice.actor, cluster).find_before(now - day)
+    assert (set(remains.to_delete), remains.expiring_count) == ({it.pk for it in staying}, 1)
+    assert (remains.clean_at - now).days == 4
+    cluster.archive_days = 7
+    assert (StoredBackups(alice.actor, cluster).find_before(now - day).clean_at - now).days == 7
+    assert StoredBackups(alice.actor, cluster).find_before(now - 9 * day) == Remains(None, 0, [])
