@@ -16,6 +16,7 @@ from flowplane_engine.app.view_host import ViewHost
 from flowplane_engine.app.view_keeper import ViewKeeper
 from flowplane_engine.app.view_routes import ViewRoutes
 from flowplane_engine.backup.archiving import Archiver
+from flowplane_engine.backup.erasures import ErasureCopy
 from flowplane_engine.backup.routes import BackupRoutes
 from flowplane_engine.backup.view_data import ViewData
 from flowplane_engine.backup.writer import BackupWriter
@@ -65,7 +66,8 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         ViewHost(node, keeper, events, has_view=settings.has_view),
         ViewData(node, documents, events, keeper),
     )
-    writer = BackupWriter(node, versions, settings.store, view_data, writes_points=bool(interval))
+    erasures = ErasureCopy(settings, versions, lambda: keeper.child.is_active)
+    writer = BackupWriter(node, versions, settings.store, view_data, erasures, writes_points=bool(interval))
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
     status = NodeStatus(node, versions, archiver, view)
@@ -88,7 +90,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     stopped = _watch_for_end(running)
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
-    viewing = asyncio.create_task(view.run())
+    viewing, copying = asyncio.create_task(view.run()), asyncio.create_task(erasures.run())
     try:
         # Connections to a shared port must go to the nodes that can answer them.
         while settings.shares_port and not server.port and not stopped.is_set():
@@ -101,9 +103,10 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         node.end_job_waits()
         await server.stop(_GRACE_SECONDS)
         viewing.cancel()
-        await asyncio.wait([viewing])
+        copying.cancel()
+        await asyncio.wait([viewing, copying])
         backups.cancel()
-        await archiver.stop()
+        await asyncio.gather(archiver.stop(), erasures.finish())
         node.stop()
         await running
         management.stop()

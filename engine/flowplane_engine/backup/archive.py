@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup import segments
 from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
-from flowplane_engine.backup.contents import MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
+from flowplane_engine.backup.contents import ERASURES_FILE, MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
 from flowplane_engine.storage.backup_location import Keys
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync_tree
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from flowplane_engine.backup.contents import Chain
     from flowplane_engine.storage.backup_location import Source
 
+_MAX_ERASURES_BYTES: Final = 64 * 1024 * 1024
 _MAX_MANIFEST_BYTES: Final = 1024 * 1024
 # A manifest from further in the future had a wrong clock, and is not the newest.
 _MAX_CLOCK_DIFFERENCE_MS: Final = 60_000
@@ -80,6 +81,11 @@ class Archive:
             self._bucket.write(self._keys.backup(number) + MANIFEST, manifest.encode())
         manifest.write(self._folder)
 
+    def store_erasures(self) -> None:
+        """Replace the erasures. Without any backup nothing needs them, and no cleanup would delete them."""
+        if self._bucket.list_folder(f"{self._keys.prefix}/"):
+            self._bucket.upload(self._keys.erasures, self._folder / ERASURES_FILE)
+
     def _upload_segment(self, chain: Chain, files: list[Path]) -> str:
         path = self._folder / "segment"
         segments.pack(files, path)
@@ -117,6 +123,8 @@ class Archive:
         else:
             self._download_chain(manifest.archive, manifest.file_names)
         manifest.write(self._folder)
+        if erasures := self._bucket.read(self._keys.erasures, _MAX_ERASURES_BYTES):
+            (self._folder / ERASURES_FILE).write_bytes(erasures)
         sync_tree(self._folder)
 
     def _find_backup(self, number: int) -> Manifest:

@@ -20,6 +20,7 @@ BACKUP_FORMAT: Final = 4
 # Earlier releases can restore a chain without the view's data.
 _WITHOUT_VIEW: Final = 3
 DOCUMENTS_FILE: Final = "documents"
+ERASURES_FILE: Final = "erasures"
 # What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64
 
@@ -60,6 +61,7 @@ class Chain(msgspec.Struct):
         documents: the origin and revision of the view's documents that it has (`backup.documents`).
         events: the id of the event log, and its last record that it has.
         generation, checkpoint_size: of the view's files in the first segment (`backup.view_data`).
+        clean_at: the end of the last erasure before it began (`backup.erasures`).
     """
 
     chain: str
@@ -74,6 +76,7 @@ class Chain(msgspec.Struct):
     events: tuple[str, int] | None = None
     generation: int = 0
     checkpoint_size: int = 0
+    clean_at: int = 0
 
     @property
     def has_view_data(self) -> bool:

@@ -12,6 +12,7 @@ import msgspec
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.backup.documents import read_documents
+from flowplane_engine.backup.erasures import leave_erasures
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
@@ -131,6 +132,7 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
         if backup.documents and not has_settings(settings.data):
             is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
             write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy)))
+        leave_erasures(versions.fetched, folder.path, Sealer(settings.sealing_keys))
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))

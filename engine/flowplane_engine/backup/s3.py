@@ -13,7 +13,7 @@ from minio.error import MinioException
 from flowplane_engine.backup.archive import Archive
 from flowplane_engine.backup.bucket import Bucket
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.backup.transfer import Append, Download, FindNewest, Transfer
+from flowplane_engine.backup.transfer import Append, Download, FindNewest, StoreErasures, Transfer
 
 
 def _run(transfer: Transfer) -> None:
@@ -25,6 +25,8 @@ def _run(transfer: Transfer) -> None:
             archive.find_newest(reads_content=task.reads_content)
         case Append():
             archive.append(task.number, writes_point=task.writes_point)
+        case StoreErasures():
+            archive.store_erasures()
         case Download():
             archive.download(task.source, task.spare_bytes)
 

@@ -42,10 +42,14 @@ class Download(msgspec.Struct, frozen=True, tag=True):
     spare_bytes: int
 
 
+class StoreErasures(msgspec.Struct, frozen=True, tag=True):
+    """Upload the erasures."""
+
+
 class Transfer(msgspec.Struct, frozen=True):
     """A task for the subprocess, which takes its input from a folder and leaves its result there."""
 
-    task: FindNewest | Append | Download
+    task: FindNewest | Append | Download | StoreErasures
     store: StoreSettings
     folder: str
 

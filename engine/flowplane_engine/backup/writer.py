@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+    from flowplane_engine.backup.erasures import ErasureCopy
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.node import Node
     from flowplane_engine.storage.backup_location import StoreSettings
@@ -83,10 +84,12 @@ class BackupWriter:
         versions: DataVersions,
         store: StoreSettings | None,
         view: ViewData,
+        erasures: ErasureCopy,
         *,
         writes_points: bool,
     ) -> None:
         self._view = view
+        self._erasures = erasures
         self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
@@ -179,6 +182,8 @@ class BackupWriter:
 
     def _needs_new_chain(self, previous: Manifest, number: int | None, now: int) -> bool:
         """Without room for a checkpoint, a chain grows beyond its limits."""
+        if self._erasures.ends(previous.archive, is_backup=number is not None):
+            return True
         assert previous.archive is not None
         views = self._view.views
         lacks_history = views.find_generation() not in (0, previous.archive.generation)
@@ -213,6 +218,7 @@ class BackupWriter:
         return None not in checksums and checksums == previous.archive.checksums
 
     async def _begin_chain(self, previous: Manifest | None, number: int | None) -> None:
+        clean_at = self._erasures.find_clean_at()
         with ExitStack() as stack, self._scratch_folder() as folder:
             # New ones come from memory, so no damage of older files gets into a backup.
             starts = await self._node.take_snapshots()
@@ -221,7 +227,7 @@ class BackupWriter:
             snapshot_size = sum(file.stat().st_size for file in folder.iterdir())
             if self._node.capacity.disk.free_bytes < snapshot_size + FULL_BYTES:
                 raise TransferFailed(Reason.DISK_FULL)
-            chain = Chain("", 0, snapshot_size, [])
+            chain = Chain("", 0, snapshot_size, [], clean_at=clean_at)
             await self._view.begin(chain, starts, folder, stack, is_backup=number is not None)
             # Only after the snapshots and the checkpoint, so that none of them is later than this moment.
             cut = await self._cut_now(await self._read_changes(None, number))
@@ -234,6 +240,8 @@ class BackupWriter:
                 with suppress(LogDamaged):
                     await self._continue_chain(previous, cut._replace(time=cut.time - 1), None)
             await self._upload(manifest, folder, number)
+            if previous is None:
+                await self._erasures.upload_for_first_chain()
             logger.info("chain_begun chain=%s", name)
 
     async def _continue_chain(self, previous: Manifest, cut: _Cut, number: int | None) -> None:

@@ -17,6 +17,7 @@ from flowplane_engine.erasure.removal import rewrite_file
 from flowplane_engine.erasure.search import Search
 from flowplane_engine.erasure.sweeper import Send, Sweeper, send_purge
 from flowplane_engine.projection.database import count_rebuilds
+from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ class Erasures:
         self._has_news = asyncio.Event()
         self._swept_event = 0
         self._rests_until = 0.0
+        self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
 
     def reload(self) -> None:
@@ -82,7 +84,8 @@ class Erasures:
 
     async def prepare(self) -> None:
         """Delete what a restore has brought back, before a client or an export can read it."""
-        if (erasures := self._list_due()) and not self._is_applied(self._make_mark(erasures)):
+        erasures = [*self.entries.values(), *self._restored.entries]
+        if erasures and not self._is_applied(self._make_mark(erasures)):
             sweeper = Sweeper(self._database, self._events, Search(erasures))
             await sweeper.sweep_instances(None)
             await sweeper.sweep_events()
@@ -104,6 +107,14 @@ class Erasures:
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
         self._swept_event = last_event
         self._note([it.id for it in erasures if not it.erased_at], erased_at=read_wall_ms())
+
+    def _take_restored(self) -> None:
+        """Add the store's erasures. A standby keeps them until the active view has done so."""
+        missing = [it for it in self._restored.entries if it.id not in self.entries]
+        if self.is_active or not missing:
+            self.entries.put_all(missing)
+            self._restored.write([])
+            self._restored.entries = []
 
     def _list_due(self) -> list[Erasure]:
         """A standby follows the active view, because after a takeover it needs the rows to send the commands."""
@@ -142,8 +153,8 @@ class Erasures:
     def _note(self, ids: Iterable[str], **times: int) -> None:
         """A write that fails leaves an earlier state, so that the step is repeated."""
         try:
-            for erasure in filter(None, map(self.entries.get, ids)) if self.is_active else ():
-                self.entries.put(replace(erasure, **times))
+            if self.is_active:
+                self.entries.put_all(replace(self.entries[it], **times) for it in ids if it in self.entries)
         except OSError as error:
             logger.warning("erasure_progress_not_stored errno=%s", error.errno)
 
@@ -151,9 +162,12 @@ class Erasures:
         """Apply the erasures until this is cancelled."""
         while True:
             self._has_news.clear()
+            if self._restored.entries:
+                with suppress(OSError):
+                    self._take_restored()
             await self.apply()
             with suppress(TimeoutError):
-                async with asyncio.timeout(_INTERVAL_SECONDS if self.entries else None):
+                async with asyncio.timeout(_INTERVAL_SECONDS if self.entries or self._restored.entries else None):
                     await self._has_news.wait()
 
     async def lead(self) -> None:

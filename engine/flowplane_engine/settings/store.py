@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -51,6 +51,11 @@ class Entries(Mapping[str, _Entry]):
     def put(self, entry: _Entry) -> None:
         """Add an entry, or replace that of the same id and kind."""
         self._change({**self._entries, _read_id(entry): entry}, first=_find_place(entry))
+
+    def put_all(self, entries: Iterable[_Entry]) -> None:
+        """Add or replace entries that are never paused, with one write."""
+        if changed := {_read_id(it): it for it in entries}:
+            self._change(self._entries | changed)
 
     def delete(self, entry_id: str) -> None:
         """Delete an entry if it exists."""
@@ -105,6 +110,10 @@ class SettingsStore:
                 files[kind, True] = EntryFile(self._data / f"{stem}-paused.json", kind, self._note_change)
         self._files[section] = list(files.values())
         return Entries(files)
+
+    def open_unreplicated(self, name: str, kind: type[_Entry]) -> EntryFile[_Entry]:
+        """Read entries that the node has left for the view."""
+        return EntryFile(self._data / name, kind, lambda _: None)
 
     def read_model(self, monitor_id: str, kind: type[_Entry]) -> _Entry | None:
         """Return a monitor's model, if it has a readable one."""

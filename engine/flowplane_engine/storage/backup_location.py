@@ -79,6 +79,11 @@ class Keys:
         """The folder with one folder for each day's restore points."""
         return f"{self.prefix}/points/"
 
+    @property
+    def erasures(self) -> str:
+        """The sealed erasures, which every restore applies."""
+        return f"{self.prefix}/erasures/sealed"
+
     def backup(self, number: int) -> str:
         """Return a backup's folder."""
         return f"{self.backups}{number}/"

@@ -24,6 +24,8 @@ from flowplane_engine.support.files import rename_durably, sync, sync_tree, writ
 _ORIGIN: Final = "origin.json"
 # A backup's documents, until the view has taken them.
 RESTORED_SETTINGS: Final = "restored-settings.json"
+# The same for the erasures in the store, which may be newer than the backup.
+RESTORED_ERASURES: Final = "restored-erasures.json"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
 # What one version consists of.
@@ -37,6 +39,7 @@ _ENTRIES: Final = (
     UNPROVEN,
     INHERITED_FILE,
     RESTORED_SETTINGS,
+    RESTORED_ERASURES,
     RESTORED_HISTORY,
 )
 # Data of this release needs no `origin.json` until it is restored or upgraded.

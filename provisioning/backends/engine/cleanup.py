@@ -76,6 +76,9 @@ class StoreFolder:
             else:
                 listing = self._with_segments(listing, rules, unused, later_days)
         expired = expiry.expired_objects(listing, rules)
+        # Every restore needs the erasures, so they go with the last backup or restore point.
+        if "erasures" in top and not (folders or points or later_days or rules.is_archiving or rules.is_backing_up):
+            expired += self._versions("erasures/")
         gone = set(expired)
         remaining = expiry.chains_of([version for version in listing.points if version not in gone])
         frees_chains = bool(expiry.chains_of(listing.points) - remaining or expiry.expired_backups(listing, rules))

@@ -165,6 +165,13 @@ def test_a_cleanup_keeps_all_that_is_needed_and_in_the_end_nothing_else(drawn, b
 
 
 @pytest.mark.product
+@pytest.mark.parametrize("others", [[], [f"{CLUSTER}/1/6/manifest.json"], [POINTS["b@40"]]])
+def test_the_erasures_stay_while_anything_can_be_restored(others):
+    bucket = FakeBucket(dict.fromkeys([f"{CLUSTER}/erasures/sealed", *others], b""))
+    plan = StoreFolder(bucket, CLUSTER).plan_cleanup(ExpiryRules(NOW, ago(100), kept=frozenset({6})))
+    assert len(plan.expired) == (0 if others else 1)
+
+
 def test_the_hourly_cleanup_of_50000_points_takes_few_requests():
     bucket = long_archive(CLUSTER, NOW, days=35, chain_minutes=30)
     folder = StoreFolder(bucket, CLUSTER)
