@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _INTERVAL_SECONDS: Final = 1.0
+_REPLICATION_SECONDS: Final = 1.5
 _MAX_PAUSE_SECONDS: Final = 60.0
 # The view answers nothing while it rewrites its files, so it then rests this many times as long.
 _REST_FACTOR: Final = 5
@@ -67,7 +68,7 @@ class Erasures:
         self._send = send
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
-        self._swept_event = 0
+        self._swept_mark, self._swept_event = "", 0
         self._rests_until = 0.0
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
@@ -96,17 +97,24 @@ class Erasures:
         if not (erasures := self._list_due()) or not self._follower.is_complete:
             return
         mark, last_event = self._make_mark(erasures), self._events.last_number
-        if self._is_applied(mark) and last_event > self._swept_event:
+        is_swept = mark == self._swept_mark or self._is_applied(mark)
+        if is_swept and last_event > self._swept_event:
             # The view may have read old records of the event log again.
-            sweeper = Sweeper(self._database, self._events, Search(erasures))
-            if await sweeper.sweep_events(self._swept_event):
-                self._database.execute("DELETE FROM applied_erasures")
-        if not self._is_applied(mark):
-            if not await self._sweep(erasures) or not await self._rewrite_files():
+            is_swept = not await Sweeper(self._database, self._events, Search(erasures)).sweep_events(self._swept_event)
+        if not is_swept:
+            self._swept_mark = ""
+            self._database.execute("DELETE FROM applied_erasures")
+            if not await self._sweep(erasures):
                 return
+            # A long rewrite may cost this view its role. Its successor must have learned of the sweep by then.
+            self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
+        self._swept_mark, self._swept_event = mark, last_event
+        swept = {it.id for it in erasures}
+        self._note(
+            [it.id for it in self.entries.values() if it.id in swept and not it.erased_at], erased_at=read_wall_ms()
+        )
+        if not self._is_applied(mark) and time.monotonic() >= self._rests_until and self._rewrite_files():
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
-        self._swept_event = last_event
-        self._note([it.id for it in erasures if not it.erased_at], erased_at=read_wall_ms())
 
     def _take_restored(self) -> None:
         """Add the store's erasures. A standby keeps them until the active view has done so."""
@@ -140,8 +148,7 @@ class Erasures:
         self._note(search.matched, erased_at=0, clean_at=0)
         return is_done
 
-    async def _rewrite_files(self) -> bool:
-        await asyncio.sleep(self._rests_until - time.monotonic())
+    def _rewrite_files(self) -> bool:
         started_at, spare_bytes = time.monotonic(), self._follower.progress.spare_bytes
         files = [self._database, *([self._events.database] if self._events.exists else [])]
         is_done = all(rewrite_file(it, spare_bytes) for it in files)
@@ -176,15 +183,16 @@ class Erasures:
         while True:
             await asyncio.sleep(_INTERVAL_SECONDS)
             due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
-            if due and await self._clean_logs():
+            if due and self._is_applied(self._swept_mark):
+                await self._clean_logs()
                 self._note([it.id for it in due if it == self.entries.get(it.id)], clean_at=read_wall_ms())
 
-    async def _clean_logs(self) -> bool:
-        """Return whether the logs have lost all that they have now. That takes two later snapshots on each node."""
-        if (ends := await send_purge(self._send, Purge(pads=True))) is None:
-            self.obstacle = _NOT_PURGED
-            await asyncio.sleep(_MAX_PAUSE_SECONDS)
-            return False
+    async def _clean_logs(self) -> None:
+        """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
+        pause = _INTERVAL_SECONDS
+        while (ends := await send_purge(self._send, Purge(pads=True))) is None:
+            self.obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
+            await asyncio.sleep(pause)
         self.obstacle, pause = "", _INTERVAL_SECONDS
         while True:
             await asyncio.sleep(pause)
@@ -195,4 +203,4 @@ class Erasures:
             elif not ends[EVENT_LOG] or (progress.events and progress.events.first > ends[EVENT_LOG]):
                 # Standbys rewrite their files meanwhile, and the next backup may copy those.
                 await asyncio.sleep(self._rests_until - time.monotonic())
-                return True
+                return

@@ -64,7 +64,7 @@ class ErasureReport(ErasedCounts):
     """An erasure's progress. It does not say what was erased."""
 
     id: str
-    state: Annotated[str, about("`erasing`, then `erased` from the view, and `clean` when the logs are too.")]
+    state: Annotated[str, about("`erasing`, then `erased` from the view, and `clean` when no file has it.")]
     requested_by: str
     created_at: datetime
     erased_at: datetime | None

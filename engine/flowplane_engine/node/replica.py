@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import logging
 import secrets
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
+_SNAPSHOT_RETRY_SECONDS = 0.2
+
 
 class Replica:
     """Loads a partition, and writes its batches while this node leads it.
@@ -52,6 +55,7 @@ class Replica:
         self._last_record = folder.last_records[self.id]
         self._clock = clock
         self._capacity = capacity
+        self._snapshot_retry: asyncio.TimerHandle | None = None
         self._writer = RecordWriter(secrets.randbits(63))
         self._failed_item: FailedItem | None = None
         self.forget()
@@ -114,6 +118,12 @@ class Replica:
         shortage = self._capacity.shortage
         if shortage is not Shortage.DISK_FULL:
             self.snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
+            # Another snapshot is in the way, and an idle partition has no next batch.
+            if self.state.wants_snapshot:
+                if self._snapshot_retry is not None:
+                    self._snapshot_retry.cancel()
+                loop = asyncio.get_running_loop()
+                self._snapshot_retry = loop.call_later(_SNAPSHOT_RETRY_SECONDS, self.request_snapshot_check)
 
     def _count_requests(self) -> tuple[dict[int, int], dict[int, int]]:
         return {other: outbox.sent for other, outbox in self.state.outboxes.items()}, dict(self.state.received)

@@ -38,6 +38,7 @@ def fill(client):
     client.post("/messages/publication", name="paid", correlationKey=KEY, timeToLive=3_600_000, variables=variables)
     send(client, [event(1, subject=KEY, data=variables), event(2, subject="bob")])
     wait_until(lambda: len(client.keys(business_id=KEY)) == 2)
+    client.request("POST", "monitors", json={"name": "m", "processes": ["process"], "variable_key": "id"})
     return client.start()
 
 
@@ -47,12 +48,10 @@ def erase(client):
 
 
 def check_clean(client, folder, other):
-    wait_until(lambda: client.keys() == [other] and client.ask("erasures")["items"][0]["state"] == "clean", 180)
+    wait_until(lambda: client.keys() == [other] and client.ask("erasures")["items"][0]["state"] == "clean")
     assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]
     # Standbys and the other log servers follow.
-    with suppress(AssertionError, TimeoutError):
-        wait_until(lambda: not list_files_with_data(folder))
-    assert list_files_with_data(folder) == []
+    wait_until(lambda: not list_files_with_data(folder), lambda: list_files_with_data(folder))
 
 
 def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte(tmp_path, prefix):
@@ -62,6 +61,9 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         assert list_files_with_data(node.folder)
         erase(client)
         check_clean(client, node.folder, other)
+        # The monitor's temporary triggers have outlived the rewrite.
+        client.post(f"/process-instances/{client.start(id='later')}/cancellation")
+        wait_until(lambda: client.keys("monitors/m/cases") == ["later"])
         assert back_up(node, 2) == "done"
         assert [b"canary" in gzip.decompress(it.read_bytes()) for it in prefix.segments()] == [True, False]
         assert "ERROR" not in node.errors
