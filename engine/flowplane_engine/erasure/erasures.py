@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from flowplane_engine.contract.changes import make_etag
 from flowplane_engine.contract.erasures import EVENT_LOG, Erasure, Purge
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.erasure.eraser import Eraser, Send, send_purge
 from flowplane_engine.erasure.removal import rewrite_file
 from flowplane_engine.erasure.search import Search
-from flowplane_engine.erasure.sweeper import Send, Sweeper, send_purge
 from flowplane_engine.projection.database import count_rebuilds
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
@@ -68,7 +68,7 @@ class Erasures:
         self._send = send
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
-        self._swept_mark, self._swept_event = "", 0
+        self._erased_mark, self._checked_event = "", 0
         self._rests_until = 0.0
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
@@ -87,31 +87,33 @@ class Erasures:
         """Delete what a restore has brought back, before a client or an export can read it."""
         erasures = [*self.entries.values(), *self._restored.entries]
         if erasures and not self._is_applied(self._make_mark(erasures)):
-            sweeper = Sweeper(self._database, self._events, Search(erasures))
-            await sweeper.sweep_instances(None)
-            await sweeper.sweep_events()
-            await sweeper.sweep_mentions()
+            eraser = Eraser(self._database, self._events, Search(erasures))
+            await eraser.erase_instances(None)
+            await eraser.erase_events()
+            await eraser.erase_mentions()
 
     async def apply(self) -> None:
         """Take the next step in this view's files."""
         if not (erasures := self._list_due()) or not self._follower.is_complete:
             return
         mark, last_event = self._make_mark(erasures), self._events.last_number
-        is_swept = mark == self._swept_mark or self._is_applied(mark)
-        if is_swept and last_event > self._swept_event:
+        is_erased = mark == self._erased_mark or self._is_applied(mark)
+        if is_erased and last_event > self._checked_event:
             # The view may have read old records of the event log again.
-            is_swept = not await Sweeper(self._database, self._events, Search(erasures)).sweep_events(self._swept_event)
-        if not is_swept:
-            self._swept_mark = ""
+            is_erased = not await Eraser(self._database, self._events, Search(erasures)).erase_events(
+                self._checked_event
+            )
+        if not is_erased:
+            self._erased_mark = ""
             self._database.execute("DELETE FROM applied_erasures")
-            if not await self._sweep(erasures):
+            if not await self._erase(erasures):
                 return
-            # A long rewrite may cost this view its role. Its successor must have learned of the sweep by then.
+            # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
-        self._swept_mark, self._swept_event = mark, last_event
-        swept = {it.id for it in erasures}
+        self._erased_mark, self._checked_event = mark, last_event
+        erased = {it.id for it in erasures}
         self._note(
-            [it.id for it in self.entries.values() if it.id in swept and not it.erased_at], erased_at=read_wall_ms()
+            [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()
         )
         if not self._is_applied(mark) and time.monotonic() >= self._rests_until and self._rewrite_files():
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
@@ -136,13 +138,13 @@ class Erasures:
     def _is_applied(self, mark: str) -> bool:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
 
-    async def _sweep(self, erasures: list[Erasure]) -> bool:
+    async def _erase(self, erasures: list[Erasure]) -> bool:
         search, send = Search(erasures), self._send if self.is_active else None
-        sweeper = Sweeper(self._database, self._events, search)
+        eraser = Eraser(self._database, self._events, search)
         # Messages go first, because the end of an instance lets a kept one start the next.
-        is_done = await sweeper.sweep_messages(send) and await sweeper.sweep_instances(send)
-        await sweeper.sweep_events()
-        await sweeper.sweep_mentions()
+        is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)
+        await eraser.erase_events()
+        await eraser.erase_mentions()
         self._forget_copies()
         # After a restore, the logs have the data again.
         self._note(search.matched, erased_at=0, clean_at=0)
@@ -183,7 +185,7 @@ class Erasures:
         while True:
             await asyncio.sleep(_INTERVAL_SECONDS)
             due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
-            if due and self._is_applied(self._swept_mark):
+            if due and self._is_applied(self._erased_mark):
                 await self._clean_logs()
                 self._note([it.id for it in due if it == self.entries.get(it.id)], clean_at=read_wall_ms())
 

@@ -31,7 +31,7 @@ _QUOTE: Final = re.compile(r"“([^”]*)”|(\w[\w@.+-]{3,}\w)")
 
 
 def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | None, keys: list[int]) -> None:
-    """Delete instances that have ended. Their own rows go last, so that the next sweep finds them after a crash."""
+    """Delete instances that have ended. Their own rows go last, so that the next pass finds them after a crash."""
     listed = (json.dumps(keys),)
     if events is not None and has_cases(events):
         remove_steps(events, events.execute(f"{_STEPS} WHERE instance {_LISTED}", listed).fetchall())
@@ -94,7 +94,7 @@ def _find_stall(value: Any) -> dict[str, Any] | None:
 
 
 def rewrite_file(database: sqlite3.Connection, spare_bytes: int) -> bool:
-    """Write a file anew, and return whether that has worked. Even `secure_delete` leaves copies of moved rows."""
+    """Write a file again, and return whether that has worked. Even `secure_delete` leaves copies of moved rows."""
     (file,) = database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
     size = measure_bytes(database)[0]
     is_whole = size <= _MAX_REWRITTEN_BYTES

@@ -35,6 +35,8 @@ _MAX_ROOTS: Final = 50_000
 _MAX_LAG_MS: Final = 2 * SECOND
 # The logs wait for the next restore point, and then for a snapshot.
 _CLEANING_MS: Final = 5 * MINUTE
+# Replicated log servers also have the records in their Raft logs, which they compact every two to three minutes.
+_COMPACTION_MS: Final = 4 * MINUTE
 _SAMPLES: Final = 5
 _ELSEWHERE: Final = "The destinations of exports and webhooks, Kafka topics and existing copies are not erased."
 _CHANGE: Final = make_change("RetentionChange", Periods)
@@ -158,14 +160,15 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
 def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
     expected_at = max((erasure.erased_at or erasure.created_at) + _CLEANING_MS, read_wall_ms() + MINUTE)
     obstacle = "" if erasure.clean_at else request.view.erasures.obstacle
+    clean_at = (erasure.clean_at or expected_at) + (_COMPACTION_MS if request.view.settings.generation else 0)
     report = {
         **erasure.counts,
         "id": erasure.id,
-        "state": "clean" if erasure.clean_at else "erased" if erasure.erased_at else "erasing",
+        "state": "clean" if clean_at <= read_wall_ms() else "erased" if erasure.erased_at else "erasing",
         "requested_by": erasure.requested_by,
         "created_at": to_datetime(erasure.created_at),
         "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
-        "log_clean_at": to_datetime(erasure.clean_at or expected_at),
+        "log_clean_at": to_datetime(clean_at),
         "notes": [*filter(None, [obstacle]), _ELSEWHERE],
     }
     return msgspec.convert(report, schemas.ErasureReport)

@@ -30,8 +30,8 @@ _PAUSE_SECONDS: Final = 0.05
 # Limits of one read request.
 READ_RECORDS: Final = 10_000
 READ_BYTES: Final = 4 * 1024 * 1024
-# The server keeps deleted records in a file until that whole file is unused, and its Raft log until that has 8 MiB.
-# A file has at most 8 MiB too, so this much padding pushes all earlier records off the disk.
+# The server keeps deleted records in a file until that whole file is unused. A file has at most 8 MiB,
+# so this much padding pushes all earlier records off the disk.
 PADDING_RECORDS: Final = 36
 PADDING_BYTES: Final = 256 * 1024
 

@@ -12,7 +12,7 @@ from tests.rest.client import result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 KEY = "ann-canary@example.org"
 
@@ -48,12 +48,12 @@ def erase(client):
 
 
 def check_clean(client, folder, other):
-    wait_until(lambda: client.keys() == [other] and client.ask("erasures")["items"][0]["state"] == "clean")
+    wait_until(lambda: client.keys() == [other] and client.ask("erasures")["items"][0]["state"] == "clean", seconds=500)
     assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]
-    # Standbys and the other log servers follow.
-    wait_until(lambda: not list_files_with_data(folder), lambda: list_files_with_data(folder))
+    assert list_files_with_data(folder) == []
 
 
+@pytest.mark.faults
 def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte(tmp_path, prefix):
     with NodeProcess(tmp_path / "data", "--view", "yes", *prefix.options) as node, ViewClient(node.port) as client:
         other = fill(client)
@@ -73,7 +73,9 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [other]
 
 
+@pytest.mark.chaos
 def test_no_node_of_three_keeps_a_byte(tmp_path):
+    """This takes five minutes, because the log servers compact their Raft logs by a timer."""
     with Cluster(tmp_path, "--view", "yes") as cluster, ViewClient(cluster.nodes[2].port, retries=True) as client:
         other = fill(client)
         erase(client)

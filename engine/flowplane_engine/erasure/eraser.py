@@ -32,7 +32,7 @@ async def send_purge(send: Send, purge: Purge) -> dict[int, int] | None:
     return msgspec.json.decode(response.body, type=dict[int, int]) if response.status == HTTPStatus.OK else None
 
 
-class Sweeper:
+class Eraser:
     """One pass. Each method pauses between portions, so that the view goes on answering."""
 
     def __init__(self, database: sqlite3.Connection, events: EventStore, search: Search) -> None:
@@ -40,7 +40,7 @@ class Sweeper:
         self._events = events.database if events.exists else None
         self._search = search
 
-    async def sweep_messages(self, send: Send | None) -> bool:
+    async def erase_messages(self, send: Send | None) -> bool:
         """Delete messages, with `send` also from the engine, and return whether that has worked."""
         database = self._database
         for keys in self._search.find_messages(database):
@@ -52,7 +52,7 @@ class Sweeper:
             await asyncio.sleep(0)
         return True
 
-    async def sweep_instances(self, send: Send | None) -> bool:
+    async def erase_instances(self, send: Send | None) -> bool:
         """Delete the trees that have ended, cancel the others with `send`, and return whether none is left."""
         database, ended, is_done = self._database, list[int](), True
         for root in await _collect(self._search.find_roots(database)):
@@ -68,14 +68,14 @@ class Sweeper:
             await asyncio.sleep(0)
         return is_done
 
-    async def sweep_events(self, after: int = 0) -> bool:
+    async def erase_events(self, after: int = 0) -> bool:
         """Delete outside events after this number, and return whether there were any."""
         if self._events is None or not (numbers := await _collect(self._search.find_events(self._events, after))):
             return False
         removal.remove_events(self._events, numbers)
         return True
 
-    async def sweep_mentions(self) -> None:
+    async def erase_mentions(self) -> None:
         """Delete the cases, topics and texts that have a business key."""
         search = self._search
         if self._events is not None:
