@@ -28,7 +28,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo
+.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
 .PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
@@ -178,7 +178,7 @@ testbed-status: setup-development ## Show the testbed's running components, thei
 	@exec $(TESTBED) status
 
 chaos-engine: setup-faults setup-servers ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
-	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
 chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
 	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases
@@ -226,6 +226,9 @@ bench-view: setup-development ## Measure the console's pages and the engine's vi
 
 bench-events: setup-servers ## Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
 	@$(BIN)/python -m tools.bench.events $(ARGS)
+
+bench-releases: setup-development ## Compare intake and CPU with engine 1.6.0, and measure an incremental backup (git history; 3 minutes)
+	@$(BIN)/python -m tools.bench.releases $(ARGS)
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
 	@$(BIN)/python -m tools.bench.billing $(N)

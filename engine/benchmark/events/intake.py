@@ -27,6 +27,7 @@ REPEATS = 5
 # Retention must delete nothing, or the graph would be that of fewer events.
 _VIEW_DISK_MB = 8192
 _START_ATTEMPTS = 12
+_LAG_SECONDS = 60
 
 
 def measure_intake(program: list[str], folder: Path, event_count: int) -> list[Figure]:
@@ -35,11 +36,9 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
     bodies = make_bodies(event_count, BATCH_SIZE, now, seed=1)
     bare_rate = event_count / time_bare_inserts(bodies, folder / "bare.db")
     with RunningNode([*program, "--view-disk", str(_VIEW_DISK_MB)], folder / "node") as node:
-        _wait_for_view(node)
-        with closing(ViewClient(node)) as client:
-            client.ask("monitors", json.dumps(MONITOR).encode())
+        add_monitor(node)
         node_seconds, view_seconds = node.cpu_seconds(), cpu_seconds(node.list_view())
-        rate = event_count / _time_intake(node, bodies, SENDERS)
+        rate = event_count / time_intake(node, bodies, SENDERS)
         node_seconds, view_seconds = node.cpu_seconds() - node_seconds, cpu_seconds(node.list_view()) - view_seconds
         megabytes = memory_mb(node.list_view())
         # The graph then comes from the file alone, and shows that no event was lost.
@@ -48,7 +47,7 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
         _wait_for_view(node)
         graph = _measure_graph(node, event_count)
         singles = make_bodies(max(event_count // 100, SINGLE_SENDERS), 1, now, seed=2)
-        single_rate = len(singles) / _time_intake(node, singles, SINGLE_SENDERS)
+        single_rate = len(singles) / time_intake(node, singles, SINGLE_SENDERS)
     method = (
         f"{event_count:,} events in batches of {BATCH_SIZE} from {SENDERS} senders, until a monitor has counted all; "
         f"bare SQLite {bare_rate:,.0f}/s. CPU for an event: view {view_seconds / event_count * 1e6:.0f} µs, node "
@@ -56,6 +55,13 @@ def measure_intake(program: list[str], folder: Path, event_count: int) -> list[F
         f"{SINGLE_SENDERS} senders: {single_rate:,.0f}/s"
     )
     return [Figure("events taken, stored and counted", rate, 5000, "/s", method, is_at_most=False), graph]
+
+
+def add_monitor(node: RunningNode) -> None:
+    """Create the monitor that counts the events."""
+    _wait_for_view(node)
+    with closing(ViewClient(node)) as client:
+        client.ask("monitors", json.dumps(MONITOR).encode())
 
 
 def _wait_for_view(node: RunningNode) -> None:
@@ -68,7 +74,7 @@ def _wait_for_view(node: RunningNode) -> None:
     raise RuntimeError("The view has not started.")
 
 
-def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
+def time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
     """Return the seconds from the first request until the monitor has a step for each event."""
     unsent = iter(bodies)
 
@@ -80,16 +86,20 @@ def _time_intake(node: RunningNode, bodies: list[bytes], senders: int) -> float:
     started_at = time.perf_counter()
     with ThreadPoolExecutor(senders) as pool:
         accepted_count = sum(pool.map(send, range(senders)))
-    if _wait_for_monitor(node) - step_count != accepted_count:
+    if _wait_for_monitor(node, step_count + accepted_count) - step_count != accepted_count:
         raise RuntimeError("The monitor has not counted each event once.")
     return time.perf_counter() - started_at
 
 
-def _wait_for_monitor(node: RunningNode) -> int:
+def _wait_for_monitor(node: RunningNode, step_count: int = 0) -> int:
+    """The monitor may have caught up with a view that has yet to read some acknowledged events."""
+    deadline = time.monotonic() + _LAG_SECONDS
     with closing(ViewClient(node)) as client:
-        while not (graph := client.ask("monitors/orders/graph"))["progress"]["is_caught_up"]:
-            time.sleep(0.2)
-        return int(graph["step_count"])
+        while True:
+            graph = client.ask("monitors/orders/graph")
+            if graph["progress"]["is_caught_up"] and (graph["step_count"] >= step_count or time.monotonic() > deadline):
+                return int(graph["step_count"])
+            time.sleep(0.05)
 
 
 def _measure_graph(node: RunningNode, event_count: int) -> Figure:

@@ -1,0 +1,38 @@
+"""`make bench-releases`: measures the engine's release beside that of Flowplane 0.2.0.
+
+The options are those of `engine/benchmark/releases.py`.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from embedded.engine import SOURCE, provide_engine
+from embedded.setup import CHECKOUT
+from tools.bench.figures import temporary_home
+from tools.bench.first_demo import BASELINE
+
+_BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
+
+
+def build_release(commit: str, cache: Path) -> Path:
+    """Return the release that a commit builds. Its node and view see only its own code and locked packages."""
+    archive = subprocess.check_output(["git", "archive", commit], cwd=CHECKOUT)
+    with TemporaryDirectory() as folder:
+        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        return Path(subprocess.check_output([sys.executable, "-c", _BUILD, cache], cwd=folder, text=True).strip())
+
+
+def main() -> int:
+    """Build both releases, and measure them."""
+    with temporary_home() as home:
+        programs = [it / "flowplane-engine" for it in (provide_engine(home.cache), build_release(BASELINE, home.cache))]
+    command = [sys.executable, "-m", "benchmark.releases", *map(str, programs), *sys.argv[1:]]
+    return subprocess.run(command, cwd=SOURCE, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
