@@ -1,6 +1,8 @@
 """A customer's cluster in end-to-end tests, changed through the REST API."""
 
 import json
+import shutil
+import signal
 import time
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -9,6 +11,8 @@ from uuid import UUID
 
 from embedded.http_client import wait_for
 from embedded.store import BUCKET
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.record import find_running
 from tests.e2e.stack import TIMEOUT_SECONDS
@@ -121,6 +125,26 @@ def connect(stack, cluster):
 def processes_of(cluster):
     """Return the running nodes by id."""
     return {node.node_id: record.process for node in cluster.folder.nodes() if (record := find_running(node))}
+
+
+def await_replacement(cluster, node_id, process):
+    """Wait until another process of this node serves."""
+
+    def is_serving():
+        is_replaced = processes_of(cluster).get(node_id, process) != process
+        return (is_replaced and node_of(cluster.folder.node(node_id)).status() is NodeStatus.SERVING) or None
+
+    wait_for(is_serving, seconds=TIMEOUT_SECONDS, what="The node's replacement")
+    cluster.healthy()
+
+
+def lose_folder(cluster, node_id):
+    """Take a node's data away, kill it, and wait for its replacement."""
+    lost = processes_of(cluster)[node_id]
+    gone = cluster.folder.node(node_id).data.rename(cluster.folder.path / "gone")
+    lost.signal(signal.SIGKILL)
+    await_replacement(cluster, node_id, lost)
+    shutil.rmtree(gone)
 
 
 def roll(cluster, change, **body):

@@ -1,44 +1,36 @@
 """From the real previous release of the engine to this one and back, through the REST API and under load."""
 
 import contextlib
-import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from embedded.http_client import wait_for
 from embedded.machine import running
-from embedded.setup import CHECKOUT
+from provisioning.backends.engine.client import RequestTimeouts
+from provisioning.backends.local.client import node_of
 from provisioning.domain.enums import StepKind
-from tests.e2e.clusters import connect, mark_time, roll, running_cluster, steps_of
+from tests.e2e.clusters import connect, lose_folder, mark_time, roll, running_cluster, steps_of
+from tests.e2e.past import Past
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
 from tests.e2e.waiting_instance import WaitingInstance
 from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_COMMIT, PREVIOUS_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
+from tools.bench.releases import build_release
 
 # These also need the repository's history, which a copy of the source lacks.
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
 
-BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
 OFFER = "from tests.provisioning.rows import offer_downgrade; offer_downgrade()"
 
 
-def build_previous_release(folder, cache):
-    """Return the release that the previous commit builds, with its own code and locked packages."""
-    archive = subprocess.run(["git", "archive", PREVIOUS_COMMIT], cwd=CHECKOUT, stdout=subprocess.PIPE, check=True)
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    return Path(subprocess.check_output([sys.executable, "-c", BUILD, cache], cwd=folder, text=True).strip())
-
-
 @pytest.fixture(scope="module")
-def stack(tmp_path_factory):
+def stack():
     """The product with both releases, as after an upgrade of Flowplane."""
     with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
-        previous = build_previous_release(tmp_path_factory.mktemp("previous"), machine.home.cache)
+        previous = build_release(PREVIOUS_COMMIT, machine.home.cache)
         assert previous.name.startswith(f"{PREVIOUS_RELEASE}-")
         patch.setenv("FLOWPLANE_ENGINE_RELEASES", str(previous))
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
@@ -65,25 +57,28 @@ def serves_with_both_releases(engine, ledger, rolling):
     return len(counts) > 1
 
 
-def change_release(stack, cluster, ledger, change, release):
-    """Upgrade or downgrade while a client starts instances, and return the id of the backup that was taken first."""
+def change_release(stack, cluster, ledger, past, change, release):
+    """Upgrade or downgrade while a client starts instances and sends events. Return the id of its backup."""
     before = cluster.healthy()
     nodes = len(cluster.folder.nodes())
     assert release in before[f"{change}s"]
     preview = cluster.request(f"{change}?dry_run=true", release=release)
     assert (preview["reversible"], preview["interrupts_engine"]) == (True, nodes == 1)
 
+    past.add()
+    past.check(lacks_event_log=before["release"] == PREVIOUS_RELEASE)
     with connect(stack, cluster) as engine:
         await_release(engine, before["release"], nodes)
         ledger.create(engine, 30)
         waiting = WaitingInstance(engine)
-        with ledger.under_load(engine), ThreadPoolExecutor(1) as pool:
+        with ledger.under_load(engine), past.under_load(), ThreadPoolExecutor(1) as pool:
             if nodes > 1:
                 rolling = pool.submit(roll, cluster, change, release=release)
                 assert serves_with_both_releases(engine, ledger, rolling)
             operation = rolling.result() if nodes > 1 else cluster.change(change, release=release)
         await_release(engine, release, nodes)
         waiting.finish()
+    past.check(lacks_event_log=release == PREVIOUS_RELEASE)
 
     assert steps_of(operation) == steps_of(preview)
     assert (StepKind.ROLLING_RESTART in steps_of(operation)) == (nodes > 1)
@@ -98,6 +93,16 @@ def change_release(stack, cluster, ledger, change, release):
     return backup["id"]
 
 
+def await_views(cluster):
+    def are_current():
+        clients, timeouts = (node_of(it).client for it in cluster.folder.nodes()), RequestTimeouts(connect=10, read=60)
+        return (
+            all(it.request("GET", "status", timeouts=timeouts).content["view"] == "current" for it in clients) or None
+        )
+
+    wait_for(are_current, seconds=TIMEOUT_SECONDS, what="The views of all nodes")
+
+
 def add_monitor(cluster, name, beside):
     path = f"{cluster.path}/view/monitors"
     found = wait_for(lambda: cluster.customer.request("GET", path).json().get("items"), seconds=120, what="The view")
@@ -106,19 +111,27 @@ def add_monitor(cluster, name, beside):
 
 
 @pytest.mark.parametrize("size", ["resilient", "small"])
-def test_a_cluster_goes_to_this_release_and_back_with_every_acknowledged_instance(stack, size):
+def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(stack, size):
     ledger = Ledger()
     request = {"plan_type": size, "release": PREVIOUS_RELEASE, "archive_days": 7}
     with running_cluster(stack, stack.customer(), **request) as cluster:
         retried(cluster.client.deploy)
         add_monitor(cluster, "before", beside=[])
+        past = Past(stack, cluster)
 
-        change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)
+        change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
+        if size == "resilient":
+            # The previous release has kept the history, the events and the settings only there.
+            await_views(cluster)
+            with past.under_load():
+                lose_folder(cluster, 0)
+            past.check()
+            await_views(cluster)
         add_monitor(cluster, "upgraded", beside=["before"])
         upgraded_at, upgraded = mark_time(), ledger.copy()
-        backup = change_release(stack, cluster, ledger, "downgrade", PREVIOUS_RELEASE)
+        backup = change_release(stack, cluster, ledger, past, "downgrade", PREVIOUS_RELEASE)
         add_monitor(cluster, "downgraded", beside=["before", "upgraded"])
-        change_release(stack, cluster, ledger, "upgrade", CURRENT_RELEASE)
+        change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
 
         # The previous release cannot read backups with settings, and has left them intact.
         cluster.change("restore-backup", backup=backup)

@@ -1,6 +1,5 @@
 """One cluster of three nodes under load, through the REST API. The tests run in order, and end with its bill."""
 
-import shutil
 import signal
 from contextlib import ExitStack
 
@@ -9,8 +8,6 @@ import pytest
 
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
-from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.local.client import node_of
 from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.ports import read_ports, require_free
 from provisioning.backends.local.record import EngineRecord
@@ -21,7 +18,9 @@ from tests.e2e.bills import invoice_now
 from tests.e2e.clusters import (
     LATER_RELEASES,
     await_cleanup,
+    await_replacement,
     connect,
+    lose_folder,
     mark_time,
     processes_of,
     roll,
@@ -90,17 +89,6 @@ def with_size(slug):
     return {"plan_type": slug}
 
 
-def await_replacement(cluster, node_id, process):
-    """Wait until another process of this node serves."""
-
-    def is_serving():
-        is_replaced = processes_of(cluster).get(node_id, process) != process
-        return (is_replaced and node_of(cluster.folder.node(node_id)).status() is NodeStatus.SERVING) or None
-
-    wait_for(is_serving, seconds=TIMEOUT_SECONDS, what="The node's replacement")
-    cluster.healthy()
-
-
 def await_nodes(engine, nodes):
     wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
 
@@ -149,13 +137,8 @@ def test_the_others_serve_while_a_killed_node_is_down_and_it_is_restarted(stack,
 
 
 def test_a_log_node_that_loses_its_data_rejoins(cluster, engine, ledger):
-    lost = processes_of(cluster)[1]
     with ledger.under_load(engine):
-        data = cluster.folder.node(1).data
-        gone = data.rename(cluster.folder.path / "gone")
-        lost.signal(signal.SIGKILL)
-        await_replacement(cluster, 1, lost)
-    shutil.rmtree(gone)
+        lose_folder(cluster, 1)
 
 
 def test_it_grows_and_shrinks_without_restarting_a_node(cluster, engine, ledger):
