@@ -35,14 +35,14 @@ class Store(NamedTuple):
 
 
 @contextmanager
-def serving(folder):
+def serving(folder, address="127.0.0.1"):
     (folder / BUCKET).mkdir()
     command = [Path(sys.executable).with_name("rclone"), "serve", "s3", "--config", "/dev/null", folder]
-    command += ["--addr", "127.0.0.1:0", "--auth-key", f"{ACCESS_KEY},{SECRET_KEY}"]
+    command += ["--addr", f"{address}:0", "--auth-key", f"{ACCESS_KEY},{SECRET_KEY}"]
     log = folder / "log"
     with log.open("wb") as errors, subprocess.Popen(command, stderr=errors) as server:
         try:
-            while not (found := re.search(r"(http://127\.0\.0\.1:\d+)/", log.read_text())):
+            while not (found := re.search(r"(http://[\d.]+:\d+)/", log.read_text())):
                 assert server.poll() is None, log.read_text()
                 time.sleep(0.02)
             yield Store(found[1], folder / BUCKET, psutil.Process(server.pid))

@@ -8,6 +8,7 @@ from contextlib import ExitStack, suppress
 
 import psutil
 from tests.chaos.machines import NODES, find_log_servers
+from tests.view.client import find_view, has_ended
 
 _BLOCK_BYTES = 4096
 _HOUR_SECONDS = 3600
@@ -185,3 +186,66 @@ class Faults:
         self._cluster.wait_until_healthy()
         self._workload.wait_for_progress()
         self._cluster.set_clock(node_id, 0)
+
+
+class ViewFaults(Faults):
+    """Also breaks the views. `outages` has the beginning and the end of each time when a node was lost."""
+
+    def __init__(self, cluster, workload, random, view_workload):
+        super().__init__(cluster, workload, random)
+        self.outages = []
+        self._view_workload = view_workload
+        self.weights |= {self.kill_view: 6, self.kill_active_view: 6, self.pause_active_view: 2, self.lose_folder: 2}
+
+    def _find_views(self, node_ids):
+        return [view for node_id in node_ids if (view := find_view(self._cluster.nodes[node_id]))]
+
+    def _find_active(self, asked_id):
+        node = self._cluster.nodes[asked_id]
+        return self._cluster.wait_until(lambda: {node.status().get("view_node")} - {None}).pop()
+
+    def kill_view(self, node_id):
+        for view in self._find_views([node_id]):
+            with suppress(psutil.NoSuchProcess):
+                view.kill()
+                self.kills += 1
+
+    def kill_active_view(self, node_id):
+        self.kill_view(self._find_active(node_id))
+
+    def pause_active_view(self, node_id):
+        # A node kills a view that stays silent.
+        with suppress(psutil.NoSuchProcess):
+            self._pause(self._find_views([self._find_active(node_id)]))
+
+    def lose_folder(self, node_id):
+        """The other two nodes must do all of the view's work before this one returns."""
+        self._wait_for_recovery()
+        self._workload.wait_until(self._view_workload.expect_progress())
+        began = time.monotonic()
+        self._wipe([node_id])
+        self._workload.wait_until(self._view_workload.expect_progress())
+        self.outages.append((began, time.monotonic()))
+        self._cluster.switch_on([node_id])
+        self._wait_for_recovery()
+
+    def restore_onto_empty_disks(self, backup):
+        self._cluster.restore_at_next_start(backup)
+        self._wipe(NODES)
+        self._cluster.switch_on(NODES)
+        self._wait_for_recovery()
+
+    def _wipe(self, node_ids):
+        views = self._find_views(node_ids)
+        self._kill(node_ids, with_log_servers=True)
+        # In a pod the node is only frozen, and its view would go on writing.
+        for view in views:
+            with suppress(psutil.NoSuchProcess):
+                view.kill()
+        self._cluster.wait_until(lambda: all(map(has_ended, views)))
+        for node_id in node_ids:
+            shutil.rmtree(self._cluster.nodes[node_id].folder)
+
+    def _wait_for_recovery(self):
+        self._cluster.wait_until_healthy()
+        self._cluster.wait_for_views()

@@ -3,10 +3,13 @@
 import subprocess
 from contextlib import suppress
 
+import httpx
 import psutil
+from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
 from tests.chaos.network import Network, Router
 from tests.cluster.nodes import SECRET, Cluster
 from tests.node.process import NodeProcess
+from tests.view.receiver import Receiver
 
 NODES = range(3)
 # A node's system clock is off by the seconds in a file. Nothing reaches the clock of its static log server.
@@ -40,15 +43,18 @@ def freeze(nodes, *, kills_log_servers):
 class Machines(Cluster):
     """Three nodes with three partitions."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, *, checks_view):
         super().__init__(folder, "--disk-reserve", "32")
+        self._restart_options = "--require-data", "yes"
         network = Network(len(NODES))
         self.router = Router(network.address, len(NODES))
         servers, routes = (",".join(f"{network.address(it)}:{port}" for it in NODES) for port in (4222, 6222))
         self.layout = ("--partitions", str(self.partitions), "--log-servers", servers, "--log-routes", routes)
+        # A view that is short of space deletes history, and a copy of its files needs room too.
+        size = "size=1g" if checks_view else "size=512m"
         for node_id in NODES:
             self.disk(node_id).mkdir()
-            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m", "disk", self.disk(node_id)], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", size, "disk", self.disk(node_id)], check=True)
             self.set_clock(node_id, 0)
             self.nodes[node_id] = NodeProcess(
                 self.disk(node_id) / "data",
@@ -58,6 +64,26 @@ class Machines(Cluster):
                 environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET, "FLOWPLANE_ENGINE_VIEW": "yes"},
             )
             self._stack.push(self.nodes[node_id])
+        if checks_view:
+            self._connect_outside()
+
+    def _connect_outside(self):
+        """Give the nodes a receiver, a backup store and HTTP clients."""
+        enter, address = self._stack.enter_context, Network.OWN_ADDRESS
+        self.receiver = enter(Receiver(self.folder, address))
+        self._prefix = Prefix(enter(serving(self.folder, address)))
+        self.options += (*self._prefix.options, "--alert-delay", "1", "--webhook-networks", f"{address}/32")
+        urls = [f"http://{Network.address(node_id)}:{node.port}" for node_id, node in self.nodes.items()]
+        self.http_clients = [enter(httpx.Client(base_url=url, trust_env=False)) for url in urls]
+        for node in self.nodes.values():
+            node.environment |= {
+                "SSL_CERT_FILE": str(self.receiver.certificate),
+                "FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY": ACCESS_KEY,
+                "FLOWPLANE_ENGINE_BACKUP_SECRET_KEY": SECRET_KEY,
+            }
+
+    def restore_at_next_start(self, backup):
+        self._restart_options = self._prefix.restoring(backup)
 
     def disk(self, node_id):
         return self.folder / f"disk-{node_id}"
@@ -73,7 +99,7 @@ class Machines(Cluster):
 
     def switch_on(self, node_ids):
         for node_id in node_ids:
-            self.launch(node_id, "--require-data", "yes")
+            self.launch(node_id, *self._restart_options)
 
     def set_clock(self, node_id, seconds_ahead):
         (new := self.folder / "clock").write_text(str(seconds_ahead))

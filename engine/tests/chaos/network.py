@@ -89,6 +89,9 @@ class Network:
     It needs namespaces of its own for users, network and processes, which `test_chaos` gives it.
     """
 
+    # Every host reaches this process there.
+    OWN_ADDRESS = "198.18.0.1"
+
     def __init__(self, hosts):
         assert not Path("/proc/net/route").read_text().splitlines()[1:], "This is not a network namespace of its own."
         _run("ip link set lo up")

@@ -1,12 +1,13 @@
 """A cluster in pods on the Kubernetes testbed, with the faults of `Machines`. Clients reach it through the edge.
 
 This runs inside the testbed, where the pods' processes and volumes are visible, and their packets are routed. The pods
-must have /volume on their PYTHONPATH.
+must have /volume on their PYTHONPATH, trust /volume/receiver.crt, and be allowed to reach the receiver's address.
 """
 
 import http.client
 import json
 import os
+import ssl
 import subprocess
 import tempfile
 import time
@@ -14,6 +15,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 import grpc
+import httpx
 import psutil
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from tests.chaos.machines import CLOCK_PATCH, NODES, freeze
@@ -21,6 +23,7 @@ from tests.chaos.network import Router
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import ObservedCluster
 from tests.node.process import NodeQueries
+from tests.view.receiver import Receiver
 
 _MANAGEMENT_PORT = 9600
 
@@ -87,6 +90,9 @@ class PodNode(NodeQueries):
             return _kubectl(self._namespace, "logs", self.name)
         return ""
 
+    def wait_until(self, condition, seconds=60):
+        wait_until(condition, lambda: self.errors, seconds)
+
     def request(self, path, method="GET"):
         with closing(http.client.HTTPConnection(self.address, _MANAGEMENT_PORT, timeout=30)) as connection:
             connection.request(method, path)
@@ -97,7 +103,7 @@ class PodNode(NodeQueries):
 class Pods(ObservedCluster):
     """Three nodes with three partitions, which are running already."""
 
-    def __init__(self, namespace, address, authority, token):
+    def __init__(self, folder, *, namespace, address, authority, token, receiver_address):
         credentials = grpc.composite_channel_credentials(
             grpc.ssl_channel_credentials(Path(authority).read_bytes()), grpc.access_token_call_credentials(token)
         )
@@ -110,12 +116,23 @@ class Pods(ObservedCluster):
         self.router = Router(lambda node_id: self.nodes[node_id].address, len(NODES))
         self._namespace = namespace
         self._stack = ExitStack()
+        self.receiver = self._stack.enter_context(Receiver(folder, receiver_address))
+        client = httpx.Client(
+            base_url=f"https://{address}",
+            headers={"authorization": f"Bearer {token}"},
+            verify=ssl.create_default_context(cafile=authority),
+            # The edge chooses a node for each connection.
+            limits=httpx.Limits(max_keepalive_connections=0),
+            trust_env=False,
+        )
+        self.http_clients = [self._stack.enter_context(client)]
 
     def __enter__(self):
         self.switch_off(NODES, with_log_servers=True)
         for node_id, node in self.nodes.items():
             self._shrink(node.volume)
             (node.volume / "sitecustomize.py").write_text(CLOCK_PATCH.format(file="/volume/clock"))
+            (node.volume / "receiver.crt").write_bytes(self.receiver.certificate.read_bytes())
             self.set_clock(node_id, 0)
         self.switch_on(NODES)
         self.wait_until_healthy()
@@ -131,6 +148,19 @@ class Pods(ObservedCluster):
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m", "disk", volume], check=True)
             self._stack.callback(subprocess.run, ["umount", "--lazy", volume], check=True)
             subprocess.run(["cp", "--archive", f"{copy}/.", volume], check=True)
+
+    def restore_at_next_start(self, backup):
+        """The StatefulSet replaces no pod by itself."""
+        (container,) = _get(self._namespace, "statefulset/engine")["spec"]["template"]["spec"]["containers"]
+        (prefix,) = (it["value"] for it in container["env"] if it["name"] == "FLOWPLANE_ENGINE_BACKUP_PREFIX")
+        settings = "FLOWPLANE_ENGINE_DATA_EPOCH=1", f"FLOWPLANE_ENGINE_RESTORE_FROM={prefix}/{backup}"
+        _kubectl(self._namespace, "set", "env", "statefulset/engine", *settings, "FLOWPLANE_ENGINE_REQUIRE_DATA=no")
+
+        def is_observed():
+            found = _get(self._namespace, "statefulset/engine")
+            return found["status"]["observedGeneration"] == found["metadata"]["generation"]
+
+        wait_until(is_observed)
 
     def disk(self, node_id):
         return self.nodes[node_id].volume

@@ -9,10 +9,13 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from tests.chaos.faults import Faults
+from tests.backup.store import back_up
+from tests.chaos.faults import Faults, ViewFaults
 from tests.chaos.history import Outcome, find_violations
 from tests.chaos.machines import NODES, Machines
 from tests.chaos.pods import Pods
+from tests.chaos.view_history import compare_restored, describe_pause, find_view_violations
+from tests.chaos.view_workload import ViewWorkload
 from tests.chaos.workload import Workload
 
 
@@ -23,9 +26,8 @@ def choose_faults(faults, arguments, chance):
         yield from chance.choices(list(faults.weights), list(faults.weights.values()))
 
 
-def break_cluster(cluster, workload, arguments):
-    chance = random.Random(arguments.seed)
-    faults, counts = Faults(cluster, workload, chance), Counter()
+def break_cluster(cluster, workload, faults, arguments, chance):
+    counts = Counter()
     workload.wait_for_progress()
     for fault in choose_faults(faults, arguments, chance):
         node_id = chance.choice(NODES)
@@ -44,9 +46,47 @@ def break_cluster(cluster, workload, arguments):
     print(f"{faults.kills} processes killed; {dict(counts)}")
 
 
-def has_current_view(node):
-    status = node.status()
-    return (status["view"], status["unviewed_records"]) == ("current", 0)
+def check_orders(cluster, workload, other_instances=0):
+    orders = workload.finish(other_instances)
+    cluster.wait_until_equal()
+    cluster.wait_for_views(is_idle=True)
+    counts = [node.instances_started() - other_instances for node in cluster.nodes.values()]
+    outcomes = Counter(it.outcome for it in workload.history.operations)
+    print(
+        f"{outcomes[Outcome.DONE]} commands acknowledged, {outcomes[Outcome.UNKNOWN]} unknown, {len(orders)} instances"
+    )
+    return find_violations(workload.history, orders, counts)
+
+
+def check_engine(cluster, workload, arguments, chance):
+    """Yield the violations."""
+    with workload.running():
+        break_cluster(cluster, workload, Faults(cluster, workload, chance), arguments, chance)
+    yield from check_orders(cluster, workload)
+
+
+def check_engine_and_view(cluster, workload, arguments, chance):
+    """Yield the violations. After the faults each node loses its folder in turn, and then all do at once."""
+    view = ViewWorkload(cluster, arguments.seed)
+    faults = ViewFaults(cluster, workload, chance, view)
+    with workload.running(view.clients):
+        break_cluster(cluster, workload, faults, arguments, chance)
+        for node_id in NODES:
+            print(f"{workload.now:7.1f}  lose_folder {node_id}")
+            faults.lose_folder(node_id)
+        # The second backup can continue this one's chain, so the restore has to bring a checkpoint up to date.
+        assert back_up(cluster.nodes[0], 1) == "done", cluster.errors()
+        workload.wait_until(view.expect_progress())
+    for what, times in view.answered_at.items():
+        print(describe_pause(what, times, faults.outages))
+    counts = {kind: len(set(names)) for kind, names in view.history.acknowledged.items()}
+    print(f"acknowledged: {counts}, {sum(it.outcome is Outcome.DONE for it in view.history.changes)} settings changes")
+    yield from check_orders(cluster, workload, view.finish())
+    yield from find_view_violations(view.history, lists := view.read_lists())
+    print(f"{workload.now:7.1f}  restore_onto_empty_disks")
+    assert back_up(cluster.nodes[0], 2) == "done", cluster.errors()
+    faults.restore_onto_empty_disks(2)
+    yield from compare_restored(lists, view.read_lists())
 
 
 def keep_evidence(cluster, history, folder):
@@ -67,24 +107,18 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kills", type=int, default=0)
     parser.add_argument("--pods", type=json.loads, help="a cluster on the testbed: the arguments of `Pods`, as JSON")
+    parser.add_argument("--view", action="store_true", help="also check events, settings, deliveries and a restore")
     arguments = parser.parse_args()
-    with Pods(**arguments.pods) if arguments.pods else Machines(arguments.folder) as cluster:
+    folder, violations = arguments.folder, []
+    check = check_engine_and_view if arguments.view else check_engine
+    with Pods(folder, **arguments.pods) if arguments.pods else Machines(folder, checks_view=arguments.view) as cluster:
         workload = Workload(cluster, arguments.seed)
         try:
-            with workload.running():
-                break_cluster(cluster, workload, arguments)
-            orders = workload.finish()
-            cluster.wait_until_equal()
-            cluster.wait_until(lambda: has_current_view(cluster.nodes[0]))
-            counts = [node.instances_started() for node in cluster.nodes.values()]
+            violations.extend(check(cluster, workload, arguments, random.Random(arguments.seed)))
         finally:
-            keep_evidence(cluster, workload.history, arguments.folder)
-    violations = find_violations(workload.history, orders, counts)
-    outcomes = Counter(it.outcome for it in workload.history.operations)
-    print(*violations[:100], sep="\n")
-    print(
-        f"{outcomes[Outcome.DONE]} commands acknowledged, {outcomes[Outcome.UNKNOWN]} unknown, {len(orders)} instances"
-    )
+            print(*violations[:100], sep="\n")
+            (folder / "violations.txt").write_text("\n".join(violations))
+            keep_evidence(cluster, workload.history, folder)
     print(f"violations: {len(violations)}")
     return bool(violations)
 

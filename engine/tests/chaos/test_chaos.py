@@ -28,4 +28,4 @@ def test_one_fault_of_most_kinds(tmp_path):
 @pytest.mark.chaos
 @pytest.mark.timeout(4 * 3600)
 def test_random_faults_until_a_thousand_kills(tmp_path):
-    run(tmp_path, "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "1000")
+    run(tmp_path, "--view", "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "1000")

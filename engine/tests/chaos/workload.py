@@ -64,16 +64,18 @@ class Workload:
         return time.monotonic() - self._began
 
     @contextmanager
-    def running(self):
+    def running(self, more_clients=()):
+        """Each further client is a function to repeat, and its pause in seconds."""
         is_over = threading.Event()
 
-        def repeat(work):
-            while not is_over.wait(_PAUSE_SECONDS):
+        def repeat(work, pause):
+            while not is_over.wait(pause):
                 work()
 
-        works = [self._start, self._pay, self._pay, self._note] * 2
-        with ThreadPoolExecutor(len(works)) as pool:
-            self._clients = [pool.submit(repeat, work) for work in works]
+        clients = [(work, _PAUSE_SECONDS) for work in (self._start, self._pay, self._pay, self._note)] * 2
+        clients += more_clients
+        with ThreadPoolExecutor(len(clients)) as pool:
+            self._clients = [pool.submit(repeat, *client) for client in clients]
             try:
                 yield
             finally:
@@ -83,9 +85,11 @@ class Workload:
     def wait_for_progress(self):
         """Wait until clients have started and paid further orders."""
         before = {kind: self.history.count(kind) for kind in ("start", "complete")}
-        self._cluster.wait_until(
-            lambda: self._check_clients() or all(self.history.count(kind) > done + 2 for kind, done in before.items())
-        )
+        self.wait_until(lambda: all(self.history.count(kind) > done + 2 for kind, done in before.items()))
+
+    def wait_until(self, condition):
+        """A client's failure ends the wait."""
+        self._cluster.wait_until(lambda: self._check_clients() or condition())
 
     def _check_clients(self):
         for client in self._clients:
@@ -153,10 +157,10 @@ class Workload:
 
     # The end ----------------------------------------------------------------------------------------------------------
 
-    def finish(self):
+    def finish(self, other_instances):
         """Pay the remaining orders, and return all of them. An order that stays behind for a minute is missing."""
         orders, deadline = {}, time.monotonic() + 60
-        while len(orders) < self._cluster.count_instances() and time.monotonic() < deadline:
+        while len(orders) + other_instances < self._cluster.count_instances() and time.monotonic() < deadline:
             known = len(orders), self.history.count("complete")
             self._pay(may_abandon=False)
             orders |= self._read_orders()

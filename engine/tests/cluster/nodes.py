@@ -48,6 +48,16 @@ class ObservedCluster(Client):
 
         self.wait_until(are_equal)
 
+    def wait_for_views(self, *, is_idle=False):
+        """Wait until one view is active and all are current. Without load, they can have every record too."""
+
+        def are_current():
+            statuses = [node.status() for node in self.running.values()]
+            states = {(it["view"], it["view_node"], it["unviewed_records"] if is_idle else 0) for it in statuses}
+            return any(states == {("current", node_id, 0)} for node_id in self.running)
+
+        self.wait_until(are_current)
+
     def wait_until_idle(self):
         """Wait until no log has grown for some seconds."""
 

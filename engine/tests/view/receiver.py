@@ -1,4 +1,4 @@
-"""A receiver of webhooks on loopback."""
+"""A receiver of webhooks, by default on loopback."""
 
 import ssl
 import threading
@@ -37,11 +37,11 @@ class _Handler(BaseHTTPRequestHandler):
 class Receiver(ThreadingHTTPServer):
     """Responds to a path with its planned `statuses`, and then with 204. The path /slow gets no response."""
 
-    def __init__(self, folder):
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, folder, address="127.0.0.1"):
+        super().__init__((address, 0), _Handler)
         self.certificate = folder / "receiver.crt"
         key = folder / "receiver.key"
-        for file, content in zip((self.certificate, key), issue(), strict=True):
+        for file, content in zip((self.certificate, key), issue(address), strict=True):
             file.write_bytes(content)
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._tls.load_cert_chain(self.certificate, key)
@@ -60,10 +60,12 @@ class Receiver(ThreadingHTTPServer):
     def get_request(self):
         connection, address = super().get_request()
         self.connections += 1
+        # A sender that vanishes during the handshake must not block all others.
+        connection.settimeout(30)
         return self._tls.wrap_socket(connection, server_side=True), address
 
-    def url(self, path, host="127.0.0.1"):
-        return f"https://{host}:{self.server_port}{path}"
+    def url(self, path, host=None):
+        return f"https://{host or self.server_address[0]}:{self.server_port}{path}"
 
     def verify(self, path, secret):
         """Return the messages to a path, after checking their signatures as a customer would."""
