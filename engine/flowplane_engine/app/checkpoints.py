@@ -39,6 +39,8 @@ class Checkpoints:
     """A node keeps one checkpoint at a time for its peers, because each takes as much disk as the view."""
 
     def __init__(self, node: Node, data: Path, versions: DataVersions, child: ViewChild) -> None:
+        # As the last checkpoint of this node's own files has found.
+        self.has_damage = False
         self._node = node
         self._data = data
         self._versions = versions
@@ -112,7 +114,9 @@ class Checkpoints:
                 process.kill()
             if process.returncode or process.stdout is None:
                 raise Unavailable("The view's files were not copied.")
-            return msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+            checkpoint = msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+        self.has_damage = checkpoint.has_damage
+        return checkpoint
 
     def _measure(self) -> int:
         size = 0

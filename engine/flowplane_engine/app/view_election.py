@@ -78,5 +78,10 @@ class Election:
         standbys = (it for it in self._list_candidates().values() if it.is_needed and not it.is_active)
         return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in standbys)
 
+    def has_other_current(self, node_id: int) -> bool:
+        """Return whether another node's files could replace this one's."""
+        others = (it for other_id, it in self._list_candidates().items() if other_id != node_id and it.is_needed)
+        return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in others)
+
     def _list_candidates(self) -> dict[int, ViewReport]:
         return {node_id: it for node_id, it in self.views.items() if node_id == EARLIER_VIEW_NODE or not self.is_mixed}

@@ -133,7 +133,10 @@ class ViewKeeper:
         source, generation = self.look_around().choose_source(self._node.layout.node_id), self.find_generation()
         if source is None or not generation:
             return 0, Checkpoint()
-        return generation, await self.checkpoints.take(source, folder, stack)
+        checkpoint = await self.checkpoints.take(source, folder, stack)
+        if checkpoint.has_damage and self.look_around().has_other_current(source):
+            raise Unavailable("The files are damaged. The next attempt gets another node's.")
+        return generation, checkpoint
 
     # The election -----------------------------------------------------------------------------------------------------
 
@@ -178,6 +181,10 @@ class ViewKeeper:
 
     def _check_files(self, election: Election) -> None:
         own, child = self._own, self.child
+        if self.checkpoints.has_damage and election.has_other_current(self._node.layout.node_id):
+            logger.error("view_needs_copy reason=file_damaged")
+            self.checkpoints.has_damage, self._needs_copy = False, True
+            child.stop()
         rebuilt_at = max(child.stored.rebuilt_at, *(it.rebuilt_at for it in election.views.values()))
         if child.is_active and rebuilt_at > own.rebuilt_at:
             self._store(own := replace(own, rebuilt_at=rebuilt_at))

@@ -34,6 +34,10 @@ def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> 
             copy.execute("PRAGMA synchronous = OFF")
             # In one step, because each change of the original would make it begin again.
             source.backup(copy)
+            # Pages are copied unread, so damage that no query has met yet would spread to other nodes and to backups.
+            if copy.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
+                checkpoint.has_damage = True
+                return False
             if target.name != HISTORY_COPY:
                 checkpoint.event_positions = _read_positions(copy, "event_logs")
                 return True

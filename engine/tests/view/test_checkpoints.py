@@ -1,0 +1,20 @@
+"""A copy of the view's files must not spread damage."""
+
+import sqlite3
+from contextlib import closing
+
+from flowplane_engine.contract.protocol import EVENTS_FILE
+from flowplane_engine.view.checkpoint import take_checkpoint
+
+
+def test_a_file_with_a_damaged_page_that_nothing_has_read_is_left_out(tmp_path):
+    (file := tmp_path / EVENTS_FILE).parent.mkdir()
+    (target := tmp_path / "copy").mkdir()
+    with closing(sqlite3.connect(file)) as database:
+        database.execute("CREATE TABLE events AS SELECT 'old' AS content")
+    assert take_checkpoint(tmp_path, "", target).sizes
+    file.write_bytes(file.read_bytes()[:-4096] + b"x" * 4096)
+
+    checkpoint = take_checkpoint(tmp_path, "", target)
+
+    assert (checkpoint.has_damage, checkpoint.sizes, list(target.iterdir())) == (True, {}, [])
