@@ -61,7 +61,7 @@ class ViewChild:
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
         self.is_active = not node.layout.is_cluster
-        self.has_current_standby = False
+        self.has_current_standby = self.has_peer_with_room = False
         self.borrowed_bytes = 0
         self.has_news = asyncio.Event()
         self._node = node
@@ -186,6 +186,7 @@ class ViewChild:
         progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
         progress.events, progress.is_active = self._services.events.head, self.is_active
         progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
+        progress.has_peer_with_room = self.has_peer_with_room
         return progress
 
     async def _report_once(self, channel: Channel) -> Progress:

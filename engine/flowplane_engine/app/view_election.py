@@ -83,5 +83,10 @@ class Election:
         others = (it for other_id, it in self._list_candidates().items() if other_id != node_id and it.is_needed)
         return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in others)
 
+    def has_other_with_room(self, node_id: int) -> bool:
+        """Return whether another node can keep the history that this one has no room for."""
+        others = (it for other_id, it in self._list_candidates().items() if other_id != node_id and it.has_room)
+        return any(it.fitness >= Fitness.STARTING and it.generation == self.generation for it in others)
+
     def _list_candidates(self) -> dict[int, ViewReport]:
         return {node_id: it for node_id, it in self.views.items() if node_id == EARLIER_VIEW_NODE or not self.is_mixed}

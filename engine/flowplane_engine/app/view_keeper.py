@@ -38,6 +38,8 @@ TICK_SECONDS: Final = 0.25
 _CHOSEN_TICKS: Final = 3
 # An active view that does not get ready gives way to a standby that has been so for this long.
 _UNFIT_TICKS: Final = 32
+# Twice what a view leaves spare, so that views whose disks fill together all delete their oldest history.
+_ROOM_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
 # A view that does not start must not prevent backups.
@@ -155,6 +157,7 @@ class ViewKeeper:
             fitness=fitness if self._node.is_ready else min(fitness, Fitness.STARTING),
             is_needed=self._is_needed,
             has_files=self._is_needed or self._has_files,
+            has_room=self._node.capacity.disk.spare_bytes >= _ROOM_BYTES,
             is_restoring=child.stored.state == "starting" and (self._data / RESTORED_HISTORY).exists(),
             is_replicated=is_idle or child.stored.is_replicated,
             attention=child.stored.attention,
@@ -205,6 +208,7 @@ class ViewKeeper:
     async def _check_role(self, election: Election) -> None:
         child, own_id = self.child, self._node.layout.node_id
         child.has_current_standby = election.has_current_standby()
+        child.has_peer_with_room = election.has_other_with_room(own_id)
         fitness = election.views[own_id].fitness if child.is_active and child.has_current_standby else Fitness.CURRENT
         self._unfit_ticks = self._unfit_ticks + 1 if fitness < Fitness.BEHIND else 0
         is_unfit = fitness == Fitness.INCOMPLETE or self._unfit_ticks > _UNFIT_TICKS

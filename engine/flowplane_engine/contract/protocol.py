@@ -124,6 +124,7 @@ class Progress(msgspec.Struct, tag=True):
         events: the event log; None until the node has asked for it.
         is_active: the view is no standby.
         has_current_standby: another view could take over at once.
+        has_peer_with_room: another view's disk has room for all history.
         missing_nodes: since when each node that should run has been silent.
     """
 
@@ -139,6 +140,7 @@ class Progress(msgspec.Struct, tag=True):
     events: Head | None = Head()
     is_active: bool = True
     has_current_standby: bool = False
+    has_peer_with_room: bool = False
     missing_nodes: dict[int, int] = {}
 
 

@@ -73,6 +73,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         generation, term, folder, rebuilt_at: as in `Generation`. Of two active views, the higher term stays.
         is_needed: its process should run, so the others should too.
         has_files: it has history, events or settings, or is about to.
+        has_room: its disk is far from the point where history is deleted for space.
         is_restoring: it still has to read a backup's history.
         is_replicated, attention, last_gap: as the view has last said.
         known_events, stored_events, archived_events: positions in the event log.
@@ -86,6 +87,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     fitness: int = Fitness.LEAVING
     is_needed: bool = False
     has_files: bool = False
+    has_room: bool = False
     is_restoring: bool = False
     is_replicated: bool = False
     attention: int | None = None

@@ -33,6 +33,9 @@ def keep_within_disk(view: View) -> Iterator[None]:
     # History goes long before the tables would have to.
     room = progress.spare_bytes - 4 * MIN_SPARE_BYTES
     release_damaged_view(Path(view.settings.data), needs_room=room < 0)
+    if progress.has_peer_with_room:
+        # Lists, copies and backups would lack what this view deletes. If its disk fills up, it gets a copy later.
+        room = max_bytes
     if room < 0 or before + view.events.used_bytes > max_bytes:
         yield from large.shorten()
     used = measure_bytes(database)[0]

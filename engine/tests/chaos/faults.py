@@ -11,6 +11,7 @@ from tests.chaos.machines import NODES, find_log_servers
 from tests.view.client import find_view, has_ended
 
 _BLOCK_BYTES = 4096
+_LITTLE_ROOM_BYTES = 58 * 2**20
 _HOUR_SECONDS = 3600
 # Longer than a change of leader; and, for the network, than the log servers' election and their pings.
 _SHORT_SECONDS, _LONG_SECONDS = 3, 14
@@ -196,6 +197,7 @@ class ViewFaults(Faults):
         self.outages = []
         self._view_workload = view_workload
         self.weights |= {self.kill_view: 6, self.kill_active_view: 6, self.pause_active_view: 2, self.lose_folder: 2}
+        self.weights[self.nearly_fill_disk] = 1
 
     def _find_views(self, node_ids):
         return [view for node_id in node_ids if (view := find_view(self._cluster.nodes[node_id]))]
@@ -217,6 +219,16 @@ class ViewFaults(Faults):
         # A node kills a view that stays silent.
         with suppress(psutil.NoSuchProcess):
             self._pause(self._find_views([self._find_active(node_id)]))
+
+    def nearly_fill_disk(self, node_id):
+        """The active view goes on, with so little room that a single node would delete its history."""
+        self._wait_for_recovery()
+        disk = self._cluster.disk(self._find_active(node_id))
+        spare_bytes = shutil.disk_usage(disk).free - self._cluster.RESERVE_BYTES
+        with (disk / "filler").open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, max(spare_bytes - _LITTLE_ROOM_BYTES, 1))
+        time.sleep(_LONG_SECONDS)
+        (disk / "filler").unlink()
 
     def lose_folder(self, node_id):
         """The other two nodes must do all of the view's work before this one returns."""

@@ -43,8 +43,10 @@ def freeze(nodes, *, kills_log_servers):
 class Machines(Cluster):
     """Three nodes with three partitions."""
 
+    RESERVE_BYTES = 32 * 2**20
+
     def __init__(self, folder, *, checks_view):
-        super().__init__(folder, "--disk-reserve", "32")
+        super().__init__(folder, "--disk-reserve", str(self.RESERVE_BYTES // 2**20))
         self._restart_options = "--require-data", "yes"
         network = Network(len(NODES))
         self.router = Router(network.address, len(NODES))

@@ -17,6 +17,7 @@ from pathlib import Path
 import grpc
 import httpx
 import psutil
+from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from tests.chaos.machines import CLOCK_PATCH, NODES, freeze
 from tests.chaos.network import Router
@@ -102,6 +103,8 @@ class PodNode(NodeQueries):
 
 class Pods(ObservedCluster):
     """Three nodes with three partitions, which are running already."""
+
+    RESERVE_BYTES = DEFAULT_RESERVE_BYTES
 
     def __init__(self, folder, *, namespace, address, authority, token, receiver_address):
         credentials = grpc.composite_channel_credentials(

@@ -58,6 +58,11 @@ def check_orders(cluster, workload, other_instances=0):
     return find_violations(workload.history, orders, counts)
 
 
+def take_backup(cluster, number):
+    """An attempt fails if it finds a damaged block."""
+    cluster.wait_until(lambda: back_up(cluster.nodes[0], number) == "done")
+
+
 def check_engine(cluster, workload, arguments, chance):
     """Yield the violations."""
     with workload.running():
@@ -75,7 +80,7 @@ def check_engine_and_view(cluster, workload, arguments, chance):
             print(f"{workload.now:7.1f}  lose_folder {node_id}")
             faults.lose_folder(node_id)
         # The second backup can continue this one's chain, so the restore has to bring a checkpoint up to date.
-        assert back_up(cluster.nodes[0], 1) == "done", cluster.errors()
+        take_backup(cluster, 1)
         workload.wait_until(view.expect_progress())
     for what, times in view.answered_at.items():
         print(describe_pause(what, times, faults.outages))
@@ -84,7 +89,7 @@ def check_engine_and_view(cluster, workload, arguments, chance):
     yield from check_orders(cluster, workload, view.finish())
     yield from find_view_violations(view.history, lists := view.read_lists())
     print(f"{workload.now:7.1f}  restore_onto_empty_disks")
-    assert back_up(cluster.nodes[0], 2) == "done", cluster.errors()
+    take_backup(cluster, 2)
     faults.restore_onto_empty_disks(2)
     yield from compare_restored(lists, view.read_lists())
 

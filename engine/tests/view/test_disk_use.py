@@ -1,0 +1,20 @@
+"""One node's short disk must not cost the cluster its history."""
+
+import pytest
+from flowplane_engine.view.disk_use import keep_within_disk
+from tests.node.process import ONE_TASK
+from tests.view.scenario import ViewScenario
+
+
+@pytest.mark.parametrize(("has_peer_with_room", "kept"), [(True, 1), (False, 0)])
+def test_a_short_disk_costs_history_only_if_no_other_node_has_room(has_peer_with_room, kept):
+    scenario = ViewScenario(ONE_TASK)
+    scenario.start()
+    scenario.complete("pay")
+    assert scenario.ask("instances", state="completed")["total"] == 1
+    progress = scenario.view.follower.progress
+    progress.now, progress.spare_bytes, progress.has_peer_with_room = scenario.now, 32 * 2**20, has_peer_with_room
+
+    list(keep_within_disk(scenario.view))
+
+    assert scenario.ask("instances", state="completed")["total"] == kept
