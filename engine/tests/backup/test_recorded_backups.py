@@ -26,6 +26,8 @@ def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version,
         if view == "yes":
             with ViewClient(node.port) as client:
                 assert (len(read_settings(client)), len(read_files(node))) == (4, 5)
+                assert [it["id"] for it in client.ask("events")["items"]] == ["in the log", "in the checkpoint"]
+                assert {it["is_partial"] for it in client.ask("instances")["items"]} == {False}
         assert_orders_finish(Client({0: node}))
 
         assert back_up(node, 3) == "done"

@@ -10,10 +10,11 @@ from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
 from tests.formats.recorded import check_out, leave_orders
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
 from tests.view.settings import OPTIONS, set_up
 
 # The commit that first wrote each backup format. docs/admin/engine.md has the same list.
-FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7", 4: "f3f21f3"}
+FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7", 4: "697bd6e"}
 
 
 def archive_of(version):
@@ -25,7 +26,7 @@ def layout_of(version):
 
 
 def record(version, folder):
-    """Record backup 2. From format 3 on, it builds on backup 1, and from format 4 on it has settings."""
+    """Record backup 2. From format 3 on, it builds on backup 1, and from format 4 on it has a view."""
     os.environ.update(FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY=ACCESS_KEY, FLOWPLANE_ENGINE_BACKUP_SECRET_KEY=SECRET_KEY)
     program = check_out(FIRST_COMMITS[version], folder)
     view = OPTIONS if version >= 4 else ()
@@ -36,7 +37,11 @@ def record(version, folder):
             if view:
                 with ViewClient(node.port) as client:
                     set_up(client, node.port)
+                    send(client, event("in the checkpoint"))
             assert back_up(node, 1) == "done"
+            if view:
+                with ViewClient(node.port) as client:
+                    send(client, event("in the log"))
             node.wait_until(lambda: node.take_jobs(timeout_ms=1000))
             assert back_up(node, 2) == "done"
             server = node.log_server()
