@@ -30,21 +30,24 @@ def cluster(stack, customer):
         yield cluster
 
 
+def read_history(cluster):
+    """Wait for the first two instances, because even a current view is a moment behind."""
+
+    def ask():
+        answer = cluster.customer.request("GET", f"{cluster.path}/view/instances").json()
+        return answer if answer.get("view", {}).get("state") == "current" and len(answer["items"]) >= 2 else None
+
+    answer = wait_for(ask, seconds=120, what="The history")
+    assert "gaps" not in answer["view"]
+    return {it["key"]: it["started_at"] for it in answer["items"] if not it["is_partial"]}
+
+
 def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cluster):
     def list_webhooks(of):
         def ask():
             return customer.request("GET", f"{of.path}/view/webhooks").json().get("items")
 
         return [(it["id"], it["is_paused"]) for it in wait_for(ask, seconds=120, what="The view")]
-
-    def read_history(of):
-        def ask():
-            answer = customer.request("GET", f"{of.path}/view/instances").json()
-            return answer if answer.get("view", {}).get("state") == "current" else None
-
-        answer = wait_for(ask, seconds=120, what="The history")
-        assert "gaps" not in answer["view"]
-        return {it["key"]: it["started_at"] for it in answer["items"] if not it["is_partial"]}
 
     assert list_webhooks(cluster) == []
     assert len(history := read_history(cluster)) == 2
@@ -130,6 +133,8 @@ def test_an_idle_cluster_is_restorable_until_now_unless_its_archive_lags(stack, 
 
 
 def test_a_second_backup_adds_only_the_log_and_outlives_the_first(stack, customer, cluster):
+    # After a backup without the history, the next one would begin a new chain.
+    read_history(cluster)
     first, first_segments = cluster.back_up(), cluster.segments()
     cluster.client.create(3)
     second, second_segments = cluster.back_up(), cluster.segments()

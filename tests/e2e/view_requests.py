@@ -5,6 +5,7 @@ from urllib.parse import quote
 
 import requests
 
+from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from tests.e2e import monitor_requests
 from tools.scratch import free_port
@@ -141,12 +142,38 @@ class ViewRequests:
         """Erase a business key that nothing has, because the other requests need the data."""
         self.expect(400, "PATCH", "retention", {"event_days": text})
         self.expect(200, "PATCH", "retention", {"event_days": 91})
-        self.expect(200, "POST", "erasures?dry_run=true", {"business_key": self._names["correlation_key"]})
-        self.expect(409, "POST", "erasures", {"instances": [self.instance_key]})
-        report = self.expect(202, "POST", "erasures", {"business_key": f"{text}-erased"}).json()
+        self._request_erasure(200, "erasures?dry_run=true", {"business_key": self._names["correlation_key"]})
+        self._request_erasure(409, "erasures", {"instances": [self.instance_key]})
+        report = self._request_erasure(202, "erasures", {"business_key": f"{text}-erased"}).json()
         self.expect(200, "GET", f"erasures/{report['id']}")
-        assert self.submit("erasures/new", business_key=f"{text}-erased", confirmed=0)
+        assert wait_for(lambda: self._submit_erasure(f"{text}-erased"), seconds=60, what="The console's erasure")
         self.expect(404, "DELETE", "erasures/{request_text}")
+
+        def are_clean():
+            reports = self._customer.request("GET", self._address("erasures")).json().get("items", ())
+            return {it["state"] for it in reports} == {"clean"} or None
+
+        wait_for(are_clean, seconds=240, what="The end of the erasures")
+
+    def _request_erasure(self, status, path, body):
+        """A view that lags refuses to erase, so repeat the request."""
+
+        def send():
+            response = self._customer.request("POST", self._address(path), body)
+            return None if response.status_code == 503 else response
+
+        response = wait_for(send, seconds=60, what="A current view")
+        assert response.status_code == status, (path, response.text)
+        return response
+
+    def _submit_erasure(self, business_key):
+        """Return None if the form shows an error, as it does while the view lags."""
+        try:
+            return self.submit("erasures/new", business_key=business_key, confirmed=0)
+        except SetupError as error:
+            if "returned 422" not in str(error):
+                raise
+            return None
 
     def _use_controls(self, text):
         self.expect(200, "POST", "processes/{process_id}/pause")
