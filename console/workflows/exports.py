@@ -74,6 +74,8 @@ def export_rotate(page: ViewPage, export_id: str) -> HttpResponse:
     """Replace an export's signing secret."""
     export = page.query("exports", export_id)
     form = _find_form(export)
+    if form is not FORMS["webhook"]:
+        raise NotFound("This export has no signing secret. Edit it to change its credentials.")
     return editing.rotate_secret(page, "export", export, form.read_address(export), form=form)
 
 

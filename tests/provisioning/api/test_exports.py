@@ -184,6 +184,7 @@ def test_each_form_changes_only_what_a_member_touches(exports, view_engine, brow
         for is_paused in ("true", "false"):
             listed = client.post(f"{address}/pause", {"is_paused": is_paused}, follow=True).text
             assert (">Paused<" in listed, f"{address}/rotate" in listed) == (is_paused == "true", "secret" in created)
+        assert client.get(f"{address}/rotate").status_code == (200 if "secret" in created else 404)
         if "secret" in created:
             form = {"etag": client.get(f"{address}/rotate").context["etag"]}
             shown, _reloaded = (client.post(f"{address}/rotate", form) for _ in range(2))
