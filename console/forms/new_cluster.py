@@ -14,9 +14,9 @@ from console.labels import (
     STAGE_LABELS,
 )
 from provisioning import policy
-from provisioning.domain.releases import version_order
+from provisioning.domain.releases import Feature, supports, version_order
 from provisioning.domain.spec import ClusterRequest
-from provisioning.selectors import BackupDetail, PointInTime, downgrades_of
+from provisioning.selectors import BackupDetail, PointInTime, downgrades_of, revives_erased_data
 from tenants.naming import MAX_NAME_LENGTH
 
 
@@ -110,6 +110,7 @@ class _SourceFilter:
     def __init__(self, source: CopySource | None) -> None:
         self._source = source
         self._downgrades = downgrades_of(source.release) if source else []
+        self._must_erase = source is not None and revives_erased_data(source.cluster, source.release)
 
     @property
     def initial(self) -> dict[str, Any]:
@@ -132,6 +133,8 @@ class _SourceFilter:
         return self._source is None or size.partitions == self._source.partitions
 
     def release(self, release: Any) -> bool:
+        if self._must_erase and not supports(release.version, Feature.ERASURES):
+            return False
         if self._source is None or release.version in self._downgrades:
             return bool(release.is_offered)
         return release.is_offered and self._source.release in (release.version, *release.upgrades_from)

@@ -27,6 +27,7 @@ from provisioning.selectors.clusters import (
 )
 from provisioning.selectors.deletion_limit import unrequested_deletions
 from provisioning.selectors.desired_state import desired_of, last_observed, ref_of
+from provisioning.selectors.erased_backups import revives_erased_data
 from provisioning.selectors.notices import announcements
 from provisioning.selectors.operations import (
     OperationDetail,
@@ -93,6 +94,7 @@ __all__ = [
     "ref_of",
     "regions",
     "restorable_range",
+    "revives_erased_data",
     "sizes_for",
     "sizes_on_new_engine",
     "unrequested_deletions",

@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import cached_property
 from uuid import UUID
 
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.backends.engine.archive import LogArchive
+from provisioning.backends.engine.manifests import EPOCH
 from provisioning.domain.enums import BackupReason, BackupState
+from provisioning.domain.releases import Feature, supports
 from provisioning.models import IS_MANAGED, Backup, Cluster
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -14,8 +20,23 @@ from tenants.roles import Permission
 
 # The cleanup runs hourly, keeps points for an hour more, and may leave a chain until its first day has passed.
 _CLEANUP_DELAY = timedelta(days=1, hours=3)
-# A time soon after an erasure is restored from the earlier chain, until the next restore point begins a new one.
-_CHAIN_DELAY = timedelta(minutes=15)
+
+
+def revives_erased_data(source: Cluster, release: str) -> bool:
+    """Return whether this release would restore a cluster's backups without its erasures.
+
+    Only the store knows of those that were requested at the engine. Without it, any cluster that can erase counts.
+    """
+    if supports(release, Feature.ERASURES):
+        return False
+    try:
+        return _open_archive(source).has_erasures()
+    except (Temporary, Permanent):
+        return supports(source.release_id, Feature.ERASURES)
+
+
+def _open_archive(cluster: Cluster) -> LogArchive:
+    return executor.backend_of(cluster.region.slug, cluster.region.backend).archive(cluster.pk)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +49,11 @@ class Remains:
 
 
 class StoredBackups:
-    """A cluster's backups that are not deleted yet. Two queries."""
+    """A cluster's backups that are not deleted yet. Two queries.
+
+    The first restore point after an erasure begins a clean chain, but an outage can delay it for any time. So the store
+    is asked before a pinned time or the archive counts as clean.
+    """
 
     def __init__(self, actor: Actor, cluster: Cluster) -> None:
         actor.require(Permission.CLUSTERS_READ)
@@ -37,15 +62,53 @@ class StoredBackups:
         self._cluster = cluster
         self._now = database_now()
         self._expiries = self._estimate_expiries()
+        self._chain_starts: dict[UUID, datetime] = {}
+        self._is_store_down = False
 
     def find_before(self, time: datetime) -> Remains:
         """Return what may have data that the cluster had until this time."""
-        older = [it.pk for it in self._backups if (it.as_of - _CHAIN_DELAY if it.as_of else it.created_at) <= time]
+        pinned = self._find_later_pins(time)
+        older = [it.pk for it in self._backups if it.taken_at <= time or it in (pinned or ())]
         expiries = [self._expiries[it] for it in older if it in self._expiries]
         archived_until = time + timedelta(days=self._cluster.archive_days) + _CLEANUP_DELAY
-        archive = [archived_until] if self._cluster.archive_days and archived_until > self._now else []
+        if self._cluster.archive_days and archived_until > self._now:
+            archive = [archived_until]
+        else:
+            archive = [self._now + _CLEANUP_DELAY] if pinned is None or self._awaits_cleanup(time) else []
         to_delete = [it for it in older if it not in self._expiries]
         return Remains(max([*expiries, *archive], default=None), len(expiries), to_delete)
+
+    def _find_later_pins(self, time: datetime) -> list[Backup] | None:
+        """Return the later pinned times that build on a chain from before this time, or None if the store fails."""
+        found = []
+        for pin in sorted((it for it in self._backups if it.as_of and it.as_of > time), key=lambda it: it.taken_at):
+            if (began_at := self._read_chain_start(pin)) is None:
+                return None
+            if began_at > time:
+                break
+            found.append(pin)
+        return found
+
+    def _read_chain_start(self, pin: Backup) -> datetime | None:
+        if pin.pk not in self._chain_starts and not self._is_store_down:
+            try:
+                self._chain_starts[pin.pk] = _open_archive(self._cluster).find_backup_start(pin.number)
+            except (Temporary, Permanent):
+                self._is_store_down = True
+        return self._chain_starts.get(pin.pk)
+
+    def _awaits_cleanup(self, time: datetime) -> bool:
+        """Without an archive, a cleanup is scheduled only while something is left to delete."""
+        if not self._cluster.archive_days:
+            return self._cluster.cleanup_due_at is not None
+        return bool(self._cluster.cleanup_error or (self._archive_start and self._archive_start <= time))
+
+    @cached_property
+    def _archive_start(self) -> datetime | None:
+        try:
+            return _open_archive(self._cluster).find_oldest_start()
+        except (Temporary, Permanent):
+            return EPOCH
 
     def _estimate_expiries(self) -> dict[UUID, datetime]:
         """Follow the rules of `surplus_backups`."""

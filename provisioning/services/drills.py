@@ -14,11 +14,11 @@ from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Backup, Cluster, Operation, Region
+from provisioning.models import Backup, Cluster, Operation, Region, Release
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
 from provisioning.services.region_choice import require_capacity, require_labels_of
-from provisioning.services.validation import simulate_creation
+from provisioning.services.validation import choose_erasing_release, simulate_creation
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
@@ -61,6 +61,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
 
 def _build_copy(backup: Backup) -> Cluster:
     source = backup.cluster
+    version = choose_erasing_release(backup, backup.release_id, instead=source.release_id)
     return Cluster(
         organization_id=backup.organization_id,
         # Cluster names are unique per organization. A random name cannot be taken or guessed in advance.
@@ -70,7 +71,7 @@ def _build_copy(backup: Backup) -> Cluster:
         required_labels=source.required_labels,
         size=source.size,
         channel_id=source.channel_id,
-        release=backup.release,
+        release=backup.release if version == backup.release_id else Release.objects.get(pk=version),
         partitions=backup.partitions,
         timeline=1,
         data_source=backup,

@@ -24,6 +24,7 @@ from provisioning.domain.enums import (
     Stage,
     StepKind,
 )
+from provisioning.domain.releases import CURRENT_RELEASE, FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import (
     BackupNotUsable,
@@ -152,7 +153,15 @@ def _default_release_for(backup: Backup, channel: Channel, region: Region) -> st
     is_offered = channel.releases.filter(pk=backup.release_id, is_offered=True).exists()
     is_offered = is_offered and region.capacity.has_release(backup.release_id)
     is_readable = backup.release_id in channel.default_release.upgrades_from
-    return channel.default_release_id if is_readable and not is_offered else backup.release_id
+    version = channel.default_release_id if is_readable and not is_offered else backup.release_id
+    return choose_erasing_release(backup, version, instead=channel.default_release_id)
+
+
+def choose_erasing_release(backup: Backup, version: str, *, instead: str) -> str:
+    """Return `version`, unless it would bring erased data back. Then return a release that erases it again."""
+    if not read.revives_erased_data(backup.cluster, version):
+        return version
+    return next(it for it in (instead, backup.cluster.release_id, CURRENT_RELEASE) if supports(it, Feature.ERASURES))
 
 
 def _lock_usable_backup(organization_id: UUID, backup_id: UUID, use: policy.BackupUse) -> Backup:
@@ -171,6 +180,12 @@ def _require_readable(backup: Backup, release: Release) -> None:
         raise BackupNotUsable(
             f"The backup was taken with release {backup.release_id}, and {release.pk} cannot read it. Choose the same "
             "release or one that upgrades from it.",
+            field="release",
+        )
+    if read.revives_erased_data(backup.cluster, release.pk):
+        raise BackupNotUsable(
+            f"The backup may have data that was erased since, and release {release.pk} would bring it back. Restore it "
+            f"on release {FIRST_RELEASE_WITH[Feature.ERASURES]} or later.",
             field="release",
         )
 

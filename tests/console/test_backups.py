@@ -9,7 +9,7 @@ from uuid import uuid4
 import pytest
 from django.db.models.functions import Now
 
-from provisioning import services
+from provisioning import executor, services
 from provisioning.domain.enums import BackupState, OperationKind
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors import ClusterDetail
@@ -19,6 +19,7 @@ from tests.conftest import WebClient
 from tests.console.pages import clusters, operations, page, text_of
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_person
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_healthy, offer_downgrade, offer_release
 
 Browser = Callable[[Person], WebClient]
@@ -225,7 +226,10 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     assert copy.data_source == backup
 
 
-def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(browser, alice, backup, form_data) -> None:
+def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(
+    browser, alice, backup, form_data, monkeypatch
+) -> None:
+    monkeypatch.setattr(executor, "backend_of", lambda *_: FakeRegion())
     session, choice = browser(alice), f"stable/{PREVIOUS_RELEASE}"
     offer_downgrade()
     offer_release("1.2.0")

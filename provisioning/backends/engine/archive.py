@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from uuid import UUID
@@ -25,6 +25,7 @@ from provisioning.backends.engine.manifests import (
     DamagedManifest,
     Manifest,
     Point,
+    chain_began_at,
     damaged,
     parse_manifest,
     parse_point,
@@ -130,6 +131,26 @@ class LogArchive:
         document = json.loads(self._read(point.source)[0]) | {"until": (point.at - EPOCH) // MILLISECOND}
         content = json.dumps(document, separators=(",", ":")).encode()
         self._bucket.write(f"{self._cluster_id}/1/{number}/manifest.json", content)
+
+    @_limit_readers()
+    def has_erasures(self) -> bool:
+        """Return whether the engine has stored erasures, which every restore must apply. One request."""
+        return any(self._bucket.keys(f"{self._cluster_id}/erasures/"))
+
+    @_limit_readers()
+    def find_oldest_start(self) -> datetime | None:
+        """Return when the chain of the oldest restore point began, even an expired one. None if there is no point."""
+        point = _Points(self._bucket, self._cluster_id).first_from(EPOCH)
+        return (chain_began_at(point.chain) or EPOCH) if point else None
+
+    @_limit_readers()
+    def find_backup_start(self, number: int) -> datetime:
+        """Return when a backup's chain began, or `EPOCH` if its manifest does not say. One request."""
+        content = self._bucket.read(f"{self._cluster_id}/1/{number}/manifest.json", max_bytes=MAX_MANIFEST_BYTES + 1)
+        with suppress(DamagedManifest):
+            if manifest := parse_manifest(content or b"", of=f"backup {number}"):
+                return chain_began_at(manifest.chain) or EPOCH
+        return EPOCH
 
     def _read(self, point: Point) -> tuple[bytes, Manifest]:
         name = f"the restore point of {point.taken_at:%Y-%m-%d %H:%M:%S} UTC"

@@ -5,12 +5,16 @@ from datetime import timedelta
 import pytest
 
 from embedded.http_client import wait_for
+from provisioning.models import Cluster
 from provisioning.selectors.erased_backups import Remains, StoredBackups
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tests.conftest import set_role
 from tests.console.pages import text_of
-from tests.provisioning.rows import make_backup
+from tests.provisioning.api.conftest import CLUSTERS, cluster_body
+from tests.provisioning.conftest import cluster_request, put_on_plan
+from tests.provisioning.helpers import create_healthy
+from tests.provisioning.rows import make_backup, offer_release
 from tests.views import view_engine
 
 __all__ = ["view_engine"]
@@ -39,6 +43,8 @@ def test_the_console_erases_after_a_confirmation_and_the_audit_trail_only_counts
     preview = pages.post(form, fields).text
     assert "Cancel 1 running instance" in preview
     assert KEY not in preview
+    assert "No instance has" not in preview
+    assert "No instance has" in pages.post(form, {"business_key": KEY.upper()}).text
     assert "Nothing was changed" in pages.post(form, fields | {"confirmed": 1}).text
 
     report = pages.post(form, fields | {"confirmed": 1, "cancel_running": "on"}).url
@@ -89,4 +95,54 @@ def test_the_report_tells_the_backups_that_expire_from_those_that_stay(cluster, 
     assert (remains.clean_at - now).days == 4
     cluster.archive_days = 7
     assert (StoredBackups(alice.actor, cluster).find_before(now - day).clean_at - now).days == 7
-    assert StoredBackups(alice.actor, cluster).find_before(now - 9 * day) == Remains(None, 0, [])
+
+
+def test_a_shortened_archive_is_clean_only_after_its_cleanup(alice, region):
+    cluster, erased_at = create_healthy(alice, cluster_request(stage="prod")), database_now() - timedelta(days=9)
+
+    def is_clean():
+        return StoredBackups(alice.actor, cluster).find_before(erased_at) == Remains(None, 0, [])
+
+    point = region.add_point(cluster.pk, erased_at, since=erased_at - timedelta(hours=1))
+    assert not is_clean()
+    del region.store.objects[point]
+    assert is_clean()
+    cluster.archive_days = 0
+    assert not is_clean()
+    cluster.cleanup_due_at = None
+    assert is_clean()
+
+
+def test_a_later_pinned_time_has_the_data_if_its_chain_began_earlier(alice, region):
+    cluster, hour, pins = create_healthy(alice, cluster_request()), timedelta(hours=1), []
+    erased_at = database_now() - 9 * hour
+    for since in (erased_at - hour, erased_at + 4 * hour):
+        pins.append(pin := make_backup(cluster, reason="point_in_time", as_of=since + 4 * hour))
+        point = region.add_point(cluster.pk, pin.as_of, since=since)
+        region.store.objects[f"{cluster.pk}/1/{pin.number}/manifest.json"] = region.store.objects.pop(point)
+
+    assert StoredBackups(alice.actor, cluster).find_before(erased_at).to_delete == [pins[0].pk]
+
+
+@pytest.mark.parametrize("has_erasures", [False, True])
+def test_only_a_release_that_erases_again_restores_a_cluster_with_erasures(api, browser, alice, region, has_erasures):
+    put_on_plan(alice, "team")
+    offer_release(old := "1.6.0")
+    client, source = api(alice), create_healthy(alice, cluster_request())
+    target = create_healthy(alice, cluster_request(name="old", release=old))
+    backup = str(make_backup(source, release_id=old).pk)
+    if has_erasures:
+        region.store.objects[f"{source.pk}/erasures/sealed"] = b"sealed"
+
+    body = cluster_body(name="copy", from_backup=backup)
+    for path, sent in (("", body | {"release": old}), (f"/{target.pk}/restore-backup", {"backup": backup})):
+        response = client.post(f"{CLUSTERS}{path}?dry_run=true", sent, format="json")
+        assert response.json().get("code") == ("backup_not_usable" if has_erasures else None)
+    form = browser(alice).get("/clusters/new", {"from_backup": backup}).context["form"]
+    client.post(CLUSTERS, body, format="json")
+    client.post(f"/api/v1/backups/{backup}/drill")
+
+    expected = source.release_id if has_erasures else old
+    assert form["release"].initial == f"stable/{expected}"
+    set_role("flowplane_system")
+    assert [it.release_id for it in Cluster.objects.filter(data_source=backup)] == [expected] * 2
