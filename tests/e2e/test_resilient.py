@@ -89,6 +89,13 @@ def with_size(slug):
     return {"plan_type": slug}
 
 
+def list_connections(process):
+    try:
+        return process.net_connections()
+    except psutil.NoSuchProcess:  # a transfer to the store is a short-lived child
+        return []
+
+
 def await_nodes(engine, nodes):
     wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
 
@@ -101,7 +108,7 @@ def test_three_nodes_serve_one_address_and_listen_only_on_their_loopback_ports(s
         connection.laddr
         for node in nodes
         for process in (node, *node.children())
-        for connection in process.net_connections()
+        for connection in list_connections(process)
         if connection.status == psutil.CONN_LISTEN
     ]
 
