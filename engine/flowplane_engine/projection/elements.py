@@ -83,6 +83,11 @@ class Elements:
             self._add_wait(step, since)
         self._interrupted.clear()
 
+    def add_correlation_key(self, instance: int | None, key: str) -> None:
+        """Note an instance's key, unless it is too long for an erasure to name it."""
+        if 0 < len(key := key.strip()) <= MAX_BUSINESS_ID_LENGTH:
+            self._execute("INSERT OR IGNORE INTO correlation_keys VALUES (?, ?, ?)", (instance, key, self.now))
+
     def _add_wait(self, step: int, since: int) -> None:
         # A wait that began in a gap was longer than it seems.
         if not (self.gaps and overlaps(self.gaps, since, since)):
@@ -109,6 +114,7 @@ class Elements:
             self._execute(query, (event.key, root))
         elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
             self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
+        self.add_correlation_key(event.key, event.correlation_key)
         self._add(event.key, event.key, None, step, 0)
         self.traces.add_instance(event)
         self.aggregates.count(Change.STARTED, process_id, self.now)

@@ -68,6 +68,16 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM business_ids WHERE instance = old.key; END""",
         ),
     ),
+    # The keys that have started an instance, or that it has waited with. Only erasures read them, so there is no index.
+    4: Migration(
+        tables={"correlation_keys": "(instance INT, id TEXT, since INT, PRIMARY KEY (instance, id)) WITHOUT ROWID"},
+        statements=(
+            """INSERT OR IGNORE INTO correlation_keys
+                SELECT instance, correlation_key, since FROM waits WHERE correlation_key != ''""",
+            """CREATE TRIGGER IF NOT EXISTS delete_correlation_keys AFTER DELETE ON instances
+                BEGIN DELETE FROM correlation_keys WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

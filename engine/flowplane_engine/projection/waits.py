@@ -126,6 +126,7 @@ class Waits:
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
         self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
         self._add_topic(event.name, event.correlation_key)
+        self._elements.add_correlation_key(self._elements.locate(event.owner_key)[0], event.correlation_key)
 
     def _set_due(self, key: int, due: int) -> None:
         self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
