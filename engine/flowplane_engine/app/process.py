@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import signal
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.purges import Purges
@@ -47,12 +47,27 @@ _READY_POLL_SECONDS: Final = 0.05
 _CUT_OFF_CHECK_SECONDS: Final = 3.0
 
 
+class _Parts(NamedTuple):
+    node: Node
+    server: RpcServer
+    management: ManagementServer
+    view: ViewHost
+    keeper: ViewKeeper
+    erasures: ErasureCopy
+    archiver: Archiver
+    backups: BackupRoutes
+
+
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
     """Run the node until SIGTERM or SIGINT. A single node gets its log server, which is starting already.
 
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
+    await _run(_connect_parts(settings, folder, log_server), settings)
+
+
+def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> _Parts:
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server)
     documents, interval = DocumentStore(node, Sealer(settings.sealing_keys)), settings.archive_interval_seconds
@@ -60,13 +75,10 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
     commands = Purges(node, events, handlers, RestService(handlers, node).route).route
-    services = Services(resources, commands, documents, events)
-    keeper = ViewKeeper(node, settings, versions, services)
-    view, view_data = (
-        ViewHost(node, keeper, events, has_view=settings.has_view),
-        ViewData(node, documents, events, keeper),
-    )
-    erasures = ErasureCopy(settings, versions, lambda: keeper.child.is_active)
+    erasures = ErasureCopy(settings, versions)
+    keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
+    view = ViewHost(node, keeper, events, has_view=settings.has_view)
+    view_data = ViewData(node, documents, events, keeper)
     writer = BackupWriter(node, versions, settings.store, view_data, erasures, writes_points=bool(interval))
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
@@ -82,6 +94,11 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
         otherwise=rest.route,
     )
     server = RpcServer(methods(handlers, node, authorize), http.route)
+    return _Parts(node, server, management, view, keeper, erasures, archiver, backups)
+
+
+async def _run(parts: _Parts, settings: Settings) -> None:
+    node, server, management, view, keeper, erasures, archiver, backups = parts
     certificate = _read_certificate(settings)
     await management.start(settings.management)
     if not settings.shares_port:
@@ -90,7 +107,8 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     stopped = _watch_for_end(running)
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
-    viewing, copying = asyncio.create_task(view.run()), asyncio.create_task(erasures.run())
+    viewing = asyncio.create_task(view.run())
+    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active))
     try:
         # Connections to a shared port must go to the nodes that can answer them.
         while settings.shares_port and not server.port and not stopped.is_set():

@@ -25,6 +25,7 @@ from flowplane_engine.support.children import exit_with_parent, python_command
 
 if TYPE_CHECKING:
     from flowplane_engine.app.resource_use import ResourceMeter
+    from flowplane_engine.backup.erasures import ErasureCopy
     from flowplane_engine.node.documents import DocumentStore
     from flowplane_engine.node.event_log import EventLog
     from flowplane_engine.node.node import Node
@@ -47,6 +48,7 @@ class Services(NamedTuple):
     commands: HttpService
     documents: DocumentStore
     events: EventLog
+    erasures: ErasureCopy
 
 
 class ViewChild:
@@ -187,6 +189,12 @@ class ViewChild:
         progress.events, progress.is_active = self._services.events.head, self.is_active
         progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
         progress.has_peer_with_room = self.has_peer_with_room
+        progress.uploaded_erasures = self._services.erasures.uploaded_ids
+        progress.rewritten_erasures = {
+            node_id: it.rewritten_erasures
+            for node_id, it in node.list_peer_views().items()
+            if it and node_id < node.layout.replicas
+        }
         return progress
 
     async def _report_once(self, channel: Channel) -> Progress:

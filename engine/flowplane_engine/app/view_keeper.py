@@ -165,6 +165,7 @@ class ViewKeeper:
             known_events=events.last_position,
             stored_events=child.stored.event_position,
             archived_events=events.archived_position,
+            rewritten_erasures=child.stored.rewritten_erasures,
         )
 
     async def _take_part(self) -> None:

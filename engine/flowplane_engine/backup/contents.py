@@ -184,6 +184,7 @@ class Reason(StrEnum):
     BACKUP_DAMAGED = "backup_damaged"
     NEWER_FORMAT = "newer_format"
     OTHER_PARTITIONS = "other_partitions"
+    ERASURES_LOCKED = "erasures_locked"
     DATA_NOT_KEPT = "data_not_kept"
     DISK_FULL = "disk_full"
     TIMED_OUT = "timed_out"

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.backup.contents import ERASURES_FILE
+from flowplane_engine.backup.contents import ERASURES_FILE, Reason, TransferFailed
 from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.backup.transfer import StoreErasures, Transfer
 from flowplane_engine.contract.erasures import Erasure
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.versions import RESTORED_ERASURES
-from flowplane_engine.support.files import write_privately
 from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
@@ -26,35 +26,40 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.versions import DataVersions
 
+_LOCAL_FILE: Final = f"{Section.ERASURES}.json"
 _POLL_SECONDS: Final = 1.0
 _RETRY_SECONDS: Final = 30.0
 _STOP_SECONDS: Final = 20.0
 
 
 class ErasureCopy:
-    """Follows the file of this node's view. The node of the active view uploads it."""
+    """Follows the file of this node's view. The node of the active view uploads it.
 
-    def __init__(self, settings: Settings, versions: DataVersions, is_active: Callable[[], bool]) -> None:
+    Attributes:
+        uploaded_ids: the unfinished erasures of the last upload; None without a store.
+    """
+
+    def __init__(self, settings: Settings, versions: DataVersions) -> None:
+        self.uploaded_ids: tuple[str, ...] | None = () if settings.store else None
         self._settings = settings
         self._versions = versions
-        self._is_active = is_active
         self._was_active = False
-        self._file = settings.data / f"{Section.ERASURES}.json"
+        self._file = settings.data / _LOCAL_FILE
         self._uploaded = 0
 
     def find_clean_at(self) -> int:
         """Return when the last erasure has finished, or 0."""
-        return max((it.clean_at for it in self._read()), default=0)
+        return max((it.clean_at for it in _read(self._file)), default=0)
 
-    def ends(self, chain: Chain | None, *, is_backup: bool) -> bool:
-        """Return whether a chain may have erased data. A standby's file lags, so a backup trusts no unfinished one."""
+    def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
+        """Return whether a chain may have erased data. A standby's file lags, so an unfinished one may be clean."""
         clean_at = chain.clean_at if chain else 0
-        return any(it.clean_at > clean_at or (is_backup and not it.clean_at) for it in self._read())
+        return any(it.clean_at > clean_at or (counts_unfinished and not it.clean_at) for it in _read(self._file))
 
-    async def run(self) -> None:
+    async def run(self, is_active: Callable[[], bool]) -> None:
         """Run until this is cancelled."""
         while self._settings.store is not None:
-            self._was_active = self._is_active()
+            self._was_active = is_active()
             failure = self._was_active and await run_transfer("erasure_copy", self._upload())
             await asyncio.sleep(_RETRY_SECONDS if failure else _POLL_SECONDS)
 
@@ -68,17 +73,12 @@ class ErasureCopy:
         self._uploaded = 0
         await self._upload()
 
-    def _read(self) -> list[Erasure]:
-        with suppress(OSError, msgspec.MsgspecError, UnicodeError):
-            return msgspec.json.decode(self._file.read_bytes(), type=list[Erasure])
-        return []
-
     async def _upload(self) -> None:
         settings = self._settings
         # Until the view has taken over those of a restore, the store has more.
         if not (settings.store and self._file.exists()) or (settings.data / RESTORED_ERASURES).exists():
             return
-        if (changed_at := self._file.stat().st_mtime_ns) == self._uploaded or not (erasures := self._read()):
+        if (changed_at := self._file.stat().st_mtime_ns) == self._uploaded or not (erasures := _read(self._file)):
             return
         folder = self._versions.make_scratch_folder()
         try:
@@ -87,11 +87,21 @@ class ErasureCopy:
             await Transfer(StoreErasures(), settings.store, str(folder)).run()
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-        self._uploaded = changed_at
+        self._uploaded, self.uploaded_ids = changed_at, tuple(it.id for it in erasures if not it.clean_at)
 
 
-def leave_erasures(fetched: Path, target: Path, sealer: Sealer) -> None:
-    """Give downloaded erasures to the view. It reports a file that no key has opened as damaged."""
-    if (fetched / ERASURES_FILE).exists():
-        sealed = (fetched / ERASURES_FILE).read_bytes()
-        write_privately(target / RESTORED_ERASURES, sealer.open(ERASURES_FILE, sealed) or sealed)
+def _read(file: Path) -> list[Erasure]:
+    with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+        return msgspec.json.decode(file.read_bytes(), type=list[Erasure])
+    return []
+
+
+def open_erasures(fetched: Path, settings: Settings, backup: str) -> bytes | None:
+    """Return the erasures that came with a backup. Raises `TransferFailed` if the view could not apply them."""
+    if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
+        return None
+    content = Sealer(settings.sealing_keys).open(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
+    is_own = settings.store is not None and settings.store.prefix == Source.parse(backup).prefix
+    if content is None and not (is_own and _read(settings.data / _LOCAL_FILE)):
+        raise TransferFailed(Reason.ERASURES_LOCKED)
+    return content

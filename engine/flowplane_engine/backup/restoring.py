@@ -12,7 +12,7 @@ import msgspec
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.backup.documents import read_documents
-from flowplane_engine.backup.erasures import leave_erasures
+from flowplane_engine.backup.erasures import open_erasures
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
@@ -27,7 +27,7 @@ from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
-from flowplane_engine.storage.versions import RESTORED_HISTORY, RESTORED_SETTINGS, Origin
+from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_privately
@@ -58,6 +58,10 @@ _FAILURES: Final = {
     Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
     Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
     Reason.OTHER_PARTITIONS: (Problem.BACKUP_UNUSABLE, "it has another number of partitions"),
+    Reason.ERASURES_LOCKED: (
+        Problem.BACKUP_UNUSABLE,
+        "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
+    ),
     Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
 
@@ -66,6 +70,7 @@ class _Backup(NamedTuple):
     manifest: Manifest
     replays: dict[int, Replay]
     documents: list[Document]
+    erasures: bytes | None = None
 
     @property
     def is_used(self) -> bool:
@@ -104,6 +109,7 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
         await Transfer(download, settings.store, str(folder)).run()
         if len(Manifest.read(folder).partitions) != settings.layout.partitions:
             raise TransferFailed(Reason.OTHER_PARTITIONS)
+        open_erasures(folder, settings, requested.backup)
         requested.write(folder)
         rename_durably(folder, versions.fetched)
     finally:
@@ -132,7 +138,8 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
         if backup.documents and not has_settings(settings.data):
             is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
             write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy)))
-        leave_erasures(versions.fetched, folder.path, Sealer(settings.sealing_keys))
+        if backup.erasures:
+            write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
@@ -169,7 +176,8 @@ def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[in
 async def _load(versions: DataVersions, settings: Settings, requested: Origin) -> _Backup:
     try:
         await fetch(versions, settings, requested)
-        return _read(versions.fetched, Sealer(settings.sealing_keys))
+        erasures = open_erasures(versions.fetched, settings, requested.backup)
+        return _read(versions.fetched, Sealer(settings.sealing_keys))._replace(erasures=erasures)
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]

@@ -182,10 +182,11 @@ class BackupWriter:
 
     def _needs_new_chain(self, previous: Manifest, number: int | None, now: int) -> bool:
         """Without room for a checkpoint, a chain grows beyond its limits."""
-        if self._erasures.ends(previous.archive, is_backup=number is not None):
+        views = self._view.views
+        counts_unfinished = number is not None and views.has_room_for_checkpoint()
+        if self._erasures.ends(previous.archive, counts_unfinished=counts_unfinished):
             return True
         assert previous.archive is not None
-        views = self._view.views
         lacks_history = views.find_generation() not in (0, previous.archive.generation)
         # A manifest names one release, which must be able to read the whole chain. A clock may have jumped back.
         if previous.release != __version__ or now < previous.archive.since or (lacks_history and number is not None):

@@ -126,6 +126,8 @@ class Progress(msgspec.Struct, tag=True):
         has_current_standby: another view could take over at once.
         has_peer_with_room: another view's disk has room for all history.
         missing_nodes: since when each node that should run has been silent.
+        uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
+        rewritten_erasures: as in `Stored`, of each other running node that has a view.
     """
 
     now: int
@@ -142,6 +144,8 @@ class Progress(msgspec.Struct, tag=True):
     has_current_standby: bool = False
     has_peer_with_room: bool = False
     missing_nodes: dict[int, int] = {}
+    uploaded_erasures: tuple[str, ...] | None = None
+    rewritten_erasures: dict[int, tuple[str, ...]] = {}
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -162,6 +166,7 @@ class Stored(msgspec.Struct):
         needs_copy: it lacks records that the logs no longer have.
         last_gap: the end of the newest gap in its history or events.
         lacks_events: its file cannot take those that wait in the event log.
+        rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
     """
 
     state: str = "starting"
@@ -174,6 +179,7 @@ class Stored(msgspec.Struct):
     last_gap: int = 0
     rebuilt_at: int = 0
     lacks_events: bool = False
+    rewritten_erasures: tuple[str, ...] = ()
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

@@ -75,7 +75,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         has_files: it has history, events or settings, or is about to.
         has_room: its disk is far from the point where history is deleted for space.
         is_restoring: it still has to read a backup's history.
-        is_replicated, attention, last_gap: as the view has last said.
+        is_replicated, attention, last_gap, rewritten_erasures: as the view has last said.
         known_events, stored_events, archived_events: positions in the event log.
     """
 
@@ -95,3 +95,4 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     known_events: int = 0
     stored_events: int = 0
     archived_events: int = 0
+    rewritten_erasures: tuple[str, ...] = ()

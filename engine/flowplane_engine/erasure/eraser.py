@@ -87,7 +87,7 @@ class Eraser:
         # An alert may go on quoting later data with the same key, which says nothing about the logs.
         matched = set(search.matched)
         removal.redact_alerts(
-            self._database, lambda text, time: any(search.names(it, time) for it in removal.list_quotes(text))
+            self._database, lambda stall, time: any(search.names(it, time) for it in removal.list_quotes(stall))
         )
         search.matched = matched
 

@@ -38,15 +38,15 @@ _REST_FACTOR: Final = 5
 _NOT_REWRITTEN: Final = (
     "The rows are deleted, but the view cannot rewrite its files yet. It needs twice their size in free disk space."
 )
+_NOT_UPLOADED: Final = (
+    "The backup store does not have this erasure yet, so a restore could undo it. If this lasts, check the store."
+)
+_NOT_AT_STANDBY: Final = "The view of node {} has not rewritten its files yet. If this lasts, check its disk space."
 _NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
 
 
 class Erasures:
-    """Every view applies the erasures by itself. Only the active one sends commands and stores their progress.
-
-    Attributes:
-        obstacle: why the unfinished erasures wait, or "".
-    """
+    """Every view applies the erasures by itself. Only the active one sends commands and stores their progress."""
 
     def __init__(
         self,
@@ -59,7 +59,10 @@ class Erasures:
     ) -> None:
         """`forget_copies` drops what other parts keep of deleted rows."""
         database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
-        self.obstacle = ""
+        # These have matched restored rows before this view could store their progress.
+        database.execute("CREATE TABLE IF NOT EXISTS reopened_erasures (id TEXT PRIMARY KEY)")
+        self._rewritten: set[str] = set()
+        self._obstacle = ""
         self.is_active = False
         self._database = database
         self._follower = follower
@@ -83,17 +86,40 @@ class Erasures:
         self.entries.put(erasure)
         self._has_news.set()
 
+    def list_rewritten(self) -> tuple[str, ...]:
+        """Return the ids of the unfinished erasures of which this view's files have no byte."""
+        return tuple(it.id for it in self.entries.values() if not it.clean_at and it.id in self._rewritten)
+
+    def list_obstacles(self, erasure: Erasure) -> list[str]:
+        """Return what keeps an unfinished erasure from becoming clean."""
+        progress, obstacles = self._follower.progress, [self._obstacle] if self._obstacle else []
+        if progress.uploaded_erasures is not None and erasure.id not in progress.uploaded_erasures:
+            obstacles.append(_NOT_UPLOADED)
+        standbys = sorted(progress.rewritten_erasures.items())
+        return obstacles + [_NOT_AT_STANDBY.format(node) for node, ids in standbys if erasure.id not in ids]
+
     async def prepare(self) -> None:
         """Delete what a restore has brought back, before a client or an export can read it."""
         erasures = [*self.entries.values(), *self._restored.entries]
         if erasures and not self._is_applied(self._make_mark(erasures)):
-            eraser = Eraser(self._database, self._events, Search(erasures))
+            eraser = Eraser(self._database, self._events, search := Search(erasures))
             await eraser.erase_instances(None)
             await eraser.erase_events()
             await eraser.erase_mentions()
+            if search.matched:
+                self._database.execute("DELETE FROM applied_erasures")
+                self._database.executemany("REPLACE INTO reopened_erasures VALUES (?)", zip(search.matched))
+
+    def _reopen(self) -> None:
+        """Begin those erasures again. Their new end also ends a chain that has copied the files meanwhile."""
+        ids = [it for (it,) in self._database.execute("SELECT id FROM reopened_erasures") if it in self.entries]
+        self._note(ids, erased_at=0, clean_at=0)
+        noted = [it for it in ids if not self.entries[it].erased_at]
+        self._database.executemany("DELETE FROM reopened_erasures WHERE id = ?", zip(noted))
 
     async def apply(self) -> None:
         """Take the next step in this view's files."""
+        self._reopen()
         if not (erasures := self._list_due()) or not self._follower.is_complete:
             return
         mark, last_event = self._make_mark(erasures), self._events.last_number
@@ -117,6 +143,11 @@ class Erasures:
         )
         if not self._is_applied(mark) and time.monotonic() >= self._rests_until and self._rewrite_files():
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
+            if not self.is_active:
+                # A standby that only was late must not reopen them when it takes over.
+                self._database.execute("DELETE FROM reopened_erasures")
+        if self._is_applied(mark):
+            self._rewritten = erased
 
     def _take_restored(self) -> None:
         """Add the store's erasures. A standby keeps them until the active view has done so."""
@@ -146,6 +177,7 @@ class Erasures:
         await eraser.erase_events()
         await eraser.erase_mentions()
         self._forget_copies()
+        self._rewritten -= search.matched
         # After a restore, the logs have the data again.
         self._note(search.matched, erased_at=0, clean_at=0)
         return is_done
@@ -156,7 +188,7 @@ class Erasures:
         is_done = all(rewrite_file(it, spare_bytes) for it in files)
         rest = _REST_FACTOR * (time.monotonic() - started_at)
         self._rests_until = time.monotonic() + (rest if is_done else max(rest, _MAX_PAUSE_SECONDS))
-        self.obstacle = "" if is_done else _NOT_REWRITTEN
+        self._obstacle = "" if is_done else _NOT_REWRITTEN
         return is_done
 
     def _note(self, ids: Iterable[str], **times: int) -> None:
@@ -182,20 +214,24 @@ class Erasures:
     async def lead(self) -> None:
         """As the active view, clean the logs until this is cancelled."""
         self.is_active = True
+        self._reopen()
+        purged: list[Erasure] = []
         while True:
             await asyncio.sleep(_INTERVAL_SECONDS)
             due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
-            if due and self._is_applied(self._erased_mark):
+            done = [it.id for it in due if it in purged and it.id in self._rewritten and not self.list_obstacles(it)]
+            self._note(done, clean_at=read_wall_ms())
+            if any(it not in purged for it in due) and self._is_applied(self._erased_mark):
                 await self._clean_logs()
-                self._note([it.id for it in due if it == self.entries.get(it.id)], clean_at=read_wall_ms())
+                purged = due
 
     async def _clean_logs(self) -> None:
         """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
         pause = _INTERVAL_SECONDS
         while (ends := await send_purge(self._send, Purge(pads=True))) is None:
-            self.obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
+            self._obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
             await asyncio.sleep(pause)
-        self.obstacle, pause = "", _INTERVAL_SECONDS
+        self._obstacle, pause = "", _INTERVAL_SECONDS
         while True:
             await asyncio.sleep(pause)
             progress = self._follower.progress
@@ -203,6 +239,4 @@ class Erasures:
                 await send_purge(self._send, Purge())
                 pause = min(1.5 * pause, _MAX_PAUSE_SECONDS)
             elif not ends[EVENT_LOG] or (progress.events and progress.events.first > ends[EVENT_LOG]):
-                # Standbys rewrite their files meanwhile, and the next backup may copy those.
-                await asyncio.sleep(self._rests_until - time.monotonic())
                 return

@@ -16,6 +16,7 @@ from flowplane_engine.monitors.cases import Cases, StepId
 from flowplane_engine.monitors.names import delete_unused_names
 from flowplane_engine.projection.database import measure_bytes, transaction
 from flowplane_engine.projection.retention import delete_instances
+from flowplane_engine.stalls.stall import Reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -36,11 +37,17 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     if events is not None and has_cases(events):
         remove_steps(events, events.execute(f"{_STEPS} WHERE instance {_LISTED}", listed).fetchall())
         events.execute(f"DELETE FROM monitor_keyless WHERE instance {_LISTED}", listed)
-    query = f"SELECT substr(message, 1, {_QUOTED_LENGTH}) FROM incidents WHERE message != '' AND instance {_LISTED}"
-    if messages := {message for (message,) in database.execute(query, listed)}:
-        redact_alerts(database, lambda text, _: any(message in text for message in messages))
+    query = f"""SELECT process_id, element_id, substr(message, 1, {_QUOTED_LENGTH})
+        FROM incidents CROSS JOIN steps ON id = step WHERE message != '' AND instance {_LISTED}"""
+    if incidents := set(database.execute(query, listed)):
+        redact_alerts(database, lambda stall, _: any(_quotes_incident(stall, *it) for it in incidents))
     database.execute(f"UPDATE repair_items SET message = NULL WHERE message NOT NULL AND instance {_LISTED}", listed)
     delete_instances(database, list(zip(keys)))
+
+
+def _quotes_incident(stall: dict[str, Any], process_id: str, element_id: str, message: str) -> bool:
+    place = stall.get("reason"), stall.get("process_id"), stall.get("element_id")
+    return place == (Reason.INCIDENT, process_id, element_id) and message in str(stall["explanation"])
 
 
 def remove_events(database: sqlite3.Connection, numbers: Iterable[int]) -> None:
@@ -67,13 +74,14 @@ def remove_steps(database: sqlite3.Connection, steps: Iterable[tuple[Any, ...]])
             delete_unused_names(database, monitor)
 
 
-def list_quotes(text: str) -> set[str]:
-    """Return the parts of a text that may be a business key."""
+def list_quotes(stall: dict[str, Any]) -> set[str]:
+    """Return the parts of a stall's texts that may be a business key."""
+    text = "\n".join(str(stall.get(name)) for name in _ERASED)
     return {quoted or word for quoted, word in _QUOTE.findall(text)}
 
 
-def redact_alerts(database: sqlite3.Connection, quotes: Callable[[str, int], bool]) -> None:
-    """Replace the texts of alerts and deliveries. `quotes` gets each text with its time."""
+def redact_alerts(database: sqlite3.Connection, quotes: Callable[[dict[str, Any], int], bool]) -> None:
+    """Replace the texts of alerts and deliveries. `quotes` gets each stall with its time."""
     # Only a write to `closed_at` replicates an alert.
     places = ("alerts", "stall", "opened_at", ", closed_at = closed_at"), ("deliveries", "body", "created_at", "")
     with transaction(database):
@@ -81,7 +89,7 @@ def redact_alerts(database: sqlite3.Connection, quotes: Callable[[str, int], boo
             for row, content, at in database.execute(f"SELECT id, {column}, {time} FROM {table}").fetchall():
                 with suppress(msgspec.MsgspecError, UnicodeError):
                     stall = _find_stall(document := msgspec.json.decode(content or b""))
-                    if stall and quotes("\n".join(str(stall.get(name)) for name in _ERASED), at):
+                    if stall and quotes(stall, at):
                         stall |= _ERASED
                         query = f"UPDATE {table} SET {column} = ?{also} WHERE id = ?"
                         database.execute(query, (msgspec.json.encode(document), row))

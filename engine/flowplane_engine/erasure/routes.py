@@ -39,6 +39,13 @@ _CLEANING_MS: Final = 5 * MINUTE
 _COMPACTION_MS: Final = 4 * MINUTE
 _SAMPLES: Final = 5
 _ELSEWHERE: Final = "The destinations of exports and webhooks, Kafka topics and existing copies are not erased."
+_OTHER_KEYS: Final = {
+    "elements": "an element",
+    "waits": "a job, timer or subscription",
+    "incidents": "an incident",
+    "messages": "a message",
+    "definitions": "a process version",
+}
 _CHANGE: Final = make_change("RetentionChange", Periods)
 
 
@@ -136,8 +143,11 @@ def _find_root(request: _Request, key: int) -> int:
     execute = request.database.execute
     if found := execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (key,)).fetchone():
         return int(found[0])
+    for table, kind in _OTHER_KEYS.items():
+        if execute(f"SELECT 1 FROM {table} WHERE key = ?", (key,)).fetchone():
+            raise not_found(f"{key} is the key of {kind}, not of an instance. Nothing was changed.")
     query = "SELECT min(key) FROM elements WHERE key BETWEEN ? AND ?"
-    if execute(query, (key, key_range(partition_of_key(key))[1])).fetchone()[0] in (None, key):
+    if execute(query, (key, key_range(partition_of_key(key))[1])).fetchone()[0] is None:
         raise not_found(f"The view has no instance {key}. Nothing was changed.")
     return key
 
@@ -159,7 +169,7 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
 
 def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
     expected_at = max((erasure.erased_at or erasure.created_at) + _CLEANING_MS, read_wall_ms() + MINUTE)
-    obstacle = "" if erasure.clean_at else request.view.erasures.obstacle
+    obstacles = [] if erasure.clean_at else request.view.erasures.list_obstacles(erasure)
     clean_at = (erasure.clean_at or expected_at) + (_COMPACTION_MS if request.view.settings.generation else 0)
     report = {
         **erasure.counts,
@@ -169,7 +179,7 @@ def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
         "created_at": to_datetime(erasure.created_at),
         "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
         "log_clean_at": to_datetime(clean_at),
-        "notes": [*filter(None, [obstacle]), _ELSEWHERE],
+        "notes": [*obstacles, _ELSEWHERE],
     }
     return msgspec.convert(report, schemas.ErasureReport)
 

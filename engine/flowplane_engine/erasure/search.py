@@ -68,10 +68,16 @@ class Search:
             for rows in _scan(
                 database, "key", f"{root}, {_START.format('coalesce(i.root, i.key)')} FROM instances i WHERE 1"
             ):
-                yield [key for _, key, time in rows if self.names(key, time)]
+                # An erasure has a called instance's own key if the view no longer knew its caller.
+                yield [key for own, key, time in rows if any(self.names(it, time) for it in {own, key})]
         query = f"{root}, id, started_at FROM business_ids {of_instance} WHERE {self._may_match('id')}"
         for rows in _scan(database, "instance", query):
             yield [key for _, key, text, time in rows if self.names(text, time)]
+        query = f"SELECT {root}, id, since FROM correlation_keys {of_instance} WHERE instance = ?"
+        for rows in _scan(database, "instance", f"0 FROM correlation_keys WHERE {self._may_match('id')}"):
+            # A portion may end among an instance's keys.
+            used = (row for instance in dict(rows) for row in database.execute(query, (instance,)))
+            yield [key for key, text, time in used if self.names(text, time)]
         for process_id, path in self._variable_keys:
             name, *members = split_path(path)
             query = f"""{root}, value, changed_at FROM instances NOT INDEXED CROSS JOIN variables

@@ -137,6 +137,7 @@ class ViewProcess:
             last_gap=self._database.execute("SELECT coalesce(max(until), 0) FROM gaps").fetchone()[0],
             rebuilt_at=follower.rebuilt_at,
             lacks_events=view.event_follower.is_blocked,
+            rewritten_erasures=view.erasures.list_rewritten(),
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:

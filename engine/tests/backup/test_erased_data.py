@@ -15,6 +15,7 @@ from tests.view.events.sending import event, send
 pytestmark = pytest.mark.timeout(600)
 
 KEY = "ann-canary@example.org"
+SEALING = {"FLOWPLANE_ENGINE_SEALING_KEYS": "x" * 40}
 
 
 def list_files_with_data(folder):
@@ -55,7 +56,10 @@ def check_clean(client, folder, other):
 
 @pytest.mark.faults
 def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte(tmp_path, prefix):
-    with NodeProcess(tmp_path / "data", "--view", "yes", *prefix.options) as node, ViewClient(node.port) as client:
+    with (
+        NodeProcess(tmp_path / "data", "--view", "yes", *prefix.options, environment=SEALING) as node,
+        ViewClient(node.port) as client,
+    ):
         other = fill(client)
         assert back_up(node, 1) == "done"
         assert list_files_with_data(node.folder)
@@ -67,7 +71,14 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         assert back_up(node, 2) == "done"
         assert [b"canary" in gzip.decompress(it.read_bytes()) for it in prefix.segments()] == [True, False]
         assert "ERROR" not in node.errors
-    with NodeProcess(tmp_path / "new", "--view", "yes", *prefix.restoring(1)) as node, ViewClient(node.port) as client:
+        node.stop()
+        node.folder, node.options = tmp_path / "new", prefix.restoring(1)
+        node.environment = {}
+        assert "erased data would come back. No data was changed." in node.fail_to_start()[1]
+    with (
+        NodeProcess(tmp_path / "new", "--view", "yes", *prefix.restoring(1), environment=SEALING) as node,
+        ViewClient(node.port) as client,
+    ):
         assert len(client.ask("events")["items"]) == 1
         check_clean(client, node.folder, other)
         assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [other]

@@ -8,9 +8,11 @@ from flowplane_engine.connectors.webhook.channel import Webhook
 from flowplane_engine.erasure import routes
 from flowplane_engine.projection.database import clear_tables
 from flowplane_engine.projection.projection import Projection
+from flowplane_engine.projection.retention import delete_instances
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
-from tests.bpmn.build import call, end, process, service_task, start
+from msgspec.structs import replace
+from tests.bpmn.build import call, catch, end, message, process, service_task, start
 from tests.view.monitors.scenario import MonitorScenario
 
 ANN = "änn.o'neil@example.org"
@@ -119,6 +121,75 @@ def test_alerts_and_deliveries_lose_the_error_of_an_erased_instance(scenario):
     erase(scenario, instances=[str(key)])
     assert "neil" not in dump(scenario)
     assert scenario.ask("alerts")["items"][0]["stall"]["summary"] == "Erased"
+
+
+def test_a_correlation_key_erases_the_instances_that_it_started_or_that_waited_with_it(tmp_path):
+    started = process(start(event=message("placed")), end(), process_id="started")
+    scenario = MonitorScenario(tmp_path, started, process(start(), catch("wait", message("paid", "=id")), end()))
+    scenario.start({"id": ANN})
+    scenario.publish("paid", ANN)
+    scenario.publish("placed", ANN)
+    waiting, other = scenario.start({"id": ANN}), scenario.start({"id": "bob"})
+    preview = erase(scenario, business_key=ANN, dry_run=True)
+    assert (preview["instance_count"], preview["running_count"]) == (3, 1)
+    assert scenario.request("erasures", method="POST", body={"business_key": ANN}).status == 409
+    scenario.do(scenario.engine.cancel_instance, waiting)
+    scenario.catch_up()
+    scenario.change(path="erasures", business_key=ANN)
+    asyncio.run(scenario.view.erasures.prepare())
+    assert scenario.keys() == [other]
+    assert scenario.database.execute("SELECT id FROM correlation_keys").fetchall() == [("bob",)]
+
+
+def test_the_same_error_in_another_process_keeps_its_alert(tmp_path):
+    models = (process(start(), service_task("pay"), end(), process_id=it) for it in ("other", "process"))
+    scenario = MonitorScenario(tmp_path, *models)
+    key, _ = scenario.start(), scenario.start(process_id="other")
+    for job in [*scenario.take("pay"), *scenario.take("pay")]:
+        scenario.do(scenario.engine.fail_job, job.key, 0, message="timeout")
+    for seconds in (0, 200, 400):
+        stalls = scenario.view.find_stalls(scenario.now)
+        scenario.view.alerts.evaluator.evaluate(stalls, scenario.now, seconds, is_complete=True)
+    scenario.do(scenario.engine.cancel_instance, key)
+    erase(scenario, instances=[key])
+    summaries = {it["stall"]["process_id"]: it["stall"]["summary"] for it in scenario.ask("alerts")["items"]}
+    assert summaries == {"process": "Erased", "other": "timeout"}
+
+
+def test_a_restore_of_an_expired_called_instance_erases_it_and_reopens_the_report(scenario):
+    run(scenario)
+    (called,), other = scenario.keys(process="child"), scenario.start()
+    delete_instances(scenario.database, [(called,)])
+    report, erasures = erase(scenario, instances=[called]), scenario.view.erasures
+    erasures.add(replace(erasures.entries[report["id"]], clean_at=1))
+    clear_tables(scenario.database)
+    Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
+    asyncio.run(erasures.prepare())
+    assert scenario.keys() == scenario.keys(root=other)
+    scenario.restart()
+    apply(scenario)
+    assert scenario.ask(f"erasures/{report['id']}")["state"] == "erased"
+
+
+def test_an_erasure_waits_for_the_store_and_each_standby(scenario):
+    name, erasures = erase(scenario, business_key=ANN)["id"], scenario.view.erasures
+    progress = scenario.view.follower.progress
+    progress.uploaded_erasures, progress.rewritten_erasures = (), {1: (name,), 2: ()}
+    store, standby = erasures.list_obstacles(erasures.entries[name])
+    assert "backup store" in store
+    assert "node 2" in standby
+    progress.uploaded_erasures = progress.rewritten_erasures[2] = (name,)
+    assert erasures.list_obstacles(erasures.entries[name]) == []
+
+
+def test_the_key_of_a_job_or_an_incident_is_refused(scenario):
+    scenario.start()
+    (job,) = scenario.take("pay")
+    scenario.do(scenario.engine.fail_job, job.key, 0)
+    scenario.start()
+    scenario.catch_up()
+    for key in (job.key, *scenario.keys("incidents")):
+        assert "not of an instance" in scenario.request("erasures", method="POST", body={"instances": [key]}).detail
 
 
 def test_a_mistake_erases_nothing(scenario, monkeypatch):
