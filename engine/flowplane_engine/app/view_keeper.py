@@ -138,6 +138,8 @@ class ViewKeeper:
         checkpoint = await self.checkpoints.take(source, folder, stack)
         if checkpoint.has_damage and self.look_around().has_other_current(source):
             raise Unavailable("The files are damaged. The next attempt gets another node's.")
+        if checkpoint.has_damage:
+            logger.error("backup_lacks_view_data reason=file_damaged")
         return generation, checkpoint
 
     # The election -----------------------------------------------------------------------------------------------------

@@ -18,6 +18,7 @@ from flowplane_engine.contract.requests import Refused
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
+from flowplane_engine.replication.replicator import RETRY_SECONDS
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
@@ -68,10 +69,14 @@ class ViewProcess:
         await view.erasures.prepare()
         view.follower.follow(self._progress)
         self._started.set_result(view)
-        parts = view.follower, view.exports, view.monitors, view.erasures
-        await asyncio.gather(
-            *(it.run() for it in parts), view.alerts.watch(), self._keep_up(view), self._stand_by(view)
-        )
+        following = view.follower.run(), view.exports.run(), view.monitors.run(), view.alerts.watch()
+        await asyncio.gather(*following, self._erase(view), self._keep_up(view), self._stand_by(view))
+
+    async def _erase(self, view: View) -> None:
+        """After a restore, the first active view needs the rows of erased messages to delete them in the engine."""
+        while not view.erasures.is_active and self._replicator.mirror.seen is None:
+            await asyncio.sleep(RETRY_SECONDS)
+        await view.erasures.run()
 
     async def _stand_by(self, view: View) -> None:
         """Wait until the node makes this view the active one. It stays so until its process ends."""

@@ -47,6 +47,7 @@ _TRANSFER_FAILURES = {
         "resume the cluster to apply new ones."
     ),
     "backup_missing": "The backup store does not have this backup any more. Choose another one.",
+    "erasures_locked": "No sealing key opens the erasures of this backup. An operator must add the earlier key.",
     "backup_damaged": "The backup is damaged in the store: it does not match its checksums. Choose another one.",
     "newer_format": "This backup is from a later release. Upgrade the cluster first, or choose an earlier backup.",
     "data_not_kept": (
