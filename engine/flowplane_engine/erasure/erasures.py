@@ -73,6 +73,7 @@ class Erasures:
         self._has_news = asyncio.Event()
         self._erased_mark, self._checked_event = "", 0
         self._rests_until = 0.0
+        self._has_erased = asyncio.Event()
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
 
@@ -110,6 +111,12 @@ class Erasures:
                 self._database.execute("DELETE FROM applied_erasures")
                 self._database.executemany("REPLACE INTO reopened_erasures VALUES (?)", zip(search.matched))
 
+    async def wait_until_erased(self) -> None:
+        """Return when the engine has also given up the running instances and messages that `prepare` has left."""
+        erasures = [*self.entries.values(), *self._restored.entries]
+        if erasures and not self._is_applied(self._make_mark(erasures)):
+            await self._has_erased.wait()
+
     def _reopen(self) -> None:
         """Begin those erasures again. Their new end also ends a chain that has copied the files meanwhile."""
         ids = [it for (it,) in self._database.execute("SELECT id FROM reopened_erasures") if it in self.entries]
@@ -137,6 +144,7 @@ class Erasures:
             # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
         self._erased_mark, self._checked_event = mark, last_event
+        self._has_erased.set()
         erased = {it.id for it in erasures}
         self._note(
             [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from http import HTTPStatus
-from itertools import chain
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
@@ -98,7 +98,8 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
     erasure, roots = _draft(request, business_key, body.instances)
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
     if body.dry_run:
-        return schemas.ErasurePreview(**counts, samples=list(map(str, sorted(roots)[:_SAMPLES])))
+        known = (str(root) for root in sorted(roots) if list_tree(request.database, root))
+        return schemas.ErasurePreview(**counts, samples=list(islice(known, _SAMPLES)))
     if problem := _find_problem(request, body, erasure):
         raise Refused(f"{problem} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("erasure"):

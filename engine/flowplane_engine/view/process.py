@@ -90,7 +90,10 @@ class ViewProcess:
         if self._settings.generation:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._replicator.confirm(), PATIENCE_SECONDS)
-        self._replicator.is_in_use = True
+        self._replicator.is_in_use = view.erasures.is_active = True
+        # Neither a client nor an export may see what a restore has brought back.
+        with suppress(TimeoutError):
+            await asyncio.wait_for(view.erasures.wait_until_erased(), PATIENCE_SECONDS)
         view.repairs.delete_unconfirmed()
         view.exports.begin_sending()
         self._is_active.set()

@@ -79,7 +79,7 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         NodeProcess(tmp_path / "new", "--view", "yes", *prefix.restoring(1), environment=SEALING) as node,
         ViewClient(node.port) as client,
     ):
-        assert len(client.ask("events")["items"]) == 1
+        assert (client.keys(), client.keys("messages"), len(client.ask("events")["items"])) == ([other], [], 1)
         check_clean(client, node.folder, other)
         assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [other]
 
