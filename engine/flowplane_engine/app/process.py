@@ -7,6 +7,7 @@ import logging
 import signal
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.app.backup_source import BackupSource
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
@@ -78,7 +79,7 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
     erasures = ErasureCopy(settings, versions)
     keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
     view = ViewHost(node, keeper, events, has_view=settings.has_view)
-    view_data = ViewData(node, documents, events, keeper)
+    view_data = ViewData(node, documents, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings.store, view_data, erasures, writes_points=bool(interval))
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers

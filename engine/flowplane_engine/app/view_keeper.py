@@ -15,7 +15,7 @@ from flowplane_engine.app.checkpoints import Checkpoints
 from flowplane_engine.app.view_child import Services, ViewChild
 from flowplane_engine.app.view_election import Election
 from flowplane_engine.contract import protocol
-from flowplane_engine.contract.history import ORIGINALS, Checkpoint
+from flowplane_engine.contract.history import ORIGINALS
 from flowplane_engine.contract.roles import Fitness, Generation, ViewReport
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.node.errors import Unavailable
@@ -25,8 +25,6 @@ from flowplane_engine.support.files import rename_durably, sync_tree
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.versions import DataVersions
@@ -42,9 +40,6 @@ _UNFIT_TICKS: Final = 32
 _ROOM_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
-# A view that does not start must not prevent backups.
-_BACKUP_PATIENCE_SECONDS: Final = 60.0
-_RESTORE_PATIENCE_SECONDS: Final = 600.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
 _FITNESS: Final = {"current": Fitness.CURRENT, "behind": Fitness.BEHIND, "no_space": Fitness.INCOMPLETE}
@@ -102,45 +97,6 @@ class ViewKeeper:
             await asyncio.gather(*work, *([self._take_part()] if self._node.layout.is_cluster else []))
         finally:
             self._node.view_report = replace(self._describe(), is_active=False, fitness=Fitness.LEAVING)
-
-    # For backups ------------------------------------------------------------------------------------------------------
-
-    async def wait_until_whole(self) -> None:
-        """See `backup.view_data.Views`."""
-        started_at = time.monotonic()
-        while self._node.view_report and not (election := self.look_around()).has_earlier_view:
-            views = election.views.values()
-            if any(it.is_active and it.is_replicated for it in views):
-                return
-            is_restoring = any(it.generation and it.is_restoring for it in views)
-            if time.monotonic() - started_at > (
-                _RESTORE_PATIENCE_SECONDS if is_restoring else _BACKUP_PATIENCE_SECONDS
-            ):
-                logger.error("backup_may_lack_view_data reason=view_not_started")
-                return
-            await asyncio.sleep(TICK_SECONDS)
-
-    def find_generation(self) -> int:
-        """See `backup.view_data.Views`."""
-        election = self.look_around()
-        has_source = self._node.view_report and election.choose_source(self._node.layout.node_id) is not None
-        return election.generation if has_source else 0
-
-    def has_room_for_checkpoint(self) -> bool:
-        """See `backup.view_data.Views`."""
-        return self.checkpoints.fits_into(self._node.capacity.disk.free_bytes)
-
-    async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
-        """See `backup.view_data.Views`."""
-        source, generation = self.look_around().choose_source(self._node.layout.node_id), self.find_generation()
-        if source is None or not generation:
-            return 0, Checkpoint()
-        checkpoint = await self.checkpoints.take(source, folder, stack)
-        if checkpoint.has_damage and self.look_around().has_other_current(source):
-            raise Unavailable("The files are damaged. The next attempt gets another node's.")
-        if checkpoint.has_damage:
-            logger.error("backup_lacks_view_data reason=file_damaged")
-        return generation, checkpoint
 
     # The election -----------------------------------------------------------------------------------------------------
 

@@ -221,7 +221,6 @@ class Erasures:
 
     async def lead(self) -> None:
         """As the active view, clean the logs until this is cancelled."""
-        self.is_active = True
         self._reopen()
         purged: list[Erasure] = []
         while True:
