@@ -145,7 +145,8 @@ class Exporter:
     def copy_again(self) -> None:
         """Send all that the view has once more."""
         self._sent = []
-        self._move(replace(self._position, source=0, row=0, sent_until=None, copies_from=None))
+        self._position = replace(self._position, source=0, row=0, sent_until=None, copies_from=None)
+        self.journal.store_position(self.export.id, self._position)
 
     async def run(self) -> None:
         """Run until this is cancelled."""

@@ -203,11 +203,3 @@ class Feed(ABC, Generic[_Record]):
     @abstractmethod
     def read(self, position: Position) -> Page[_Record]:
         """Return the next page. It may advance the position without having a record."""
-
-
-def skip_sent_history(database: sqlite3.Connection) -> None:
-    """Keep exports from copying what they have sent. After a restore it would get other ids, and count twice."""
-    query = "SELECT m.name FROM sqlite_master m, pragma_table_info(m.name) c WHERE c.name = 'copies_from'"
-    for (table,) in database.execute(query).fetchall():
-        # The queue of spans is part of the history, so its numbers have gone back.
-        database.execute(f"UPDATE {table} SET copies_from = sent_until, change = 0")

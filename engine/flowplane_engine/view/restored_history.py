@@ -18,7 +18,6 @@ import msgspec
 from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.events.restoring import restore_events
 from flowplane_engine.events.store import EventStore
-from flowplane_engine.feeds.journal import skip_sent_history
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.projection import database as tables
@@ -139,9 +138,17 @@ def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str) -
                 execute("INSERT INTO main.sqlite_sequence SELECT * FROM today.sqlite_sequence WHERE name = ?", (name,))
         for gap in execute("SELECT since, until FROM today.gaps WHERE kind = 'events'").fetchall():
             add_gap(database, "events", *gap)
-        skip_sent_history(database)
+        _skip_sent_history(database)
         execute(f"PRAGMA main.user_version = {execute('PRAGMA today.user_version').fetchone()[0] + 1}")
         tables.write_origin(database, origin)
+
+
+def _skip_sent_history(database: sqlite3.Connection) -> None:
+    """Keep exports from copying what they have sent. After a restore it would get other ids, and count twice."""
+    query = "SELECT m.name FROM sqlite_master m, pragma_table_info(m.name) c WHERE c.name = 'copies_from'"
+    for (table,) in database.execute(query).fetchall():
+        # The queue of spans is part of the history, so its numbers have gone back.
+        database.execute(f"UPDATE {table} SET copies_from = sent_until, change = 0")
 
 
 def _delete(file: Path) -> None:

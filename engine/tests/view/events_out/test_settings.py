@@ -56,6 +56,7 @@ def test_the_previous_release_finds_only_the_search_export_in_its_file(scenario,
 def test_a_file_of_the_previous_release_keeps_its_history(tmp_path):
     with closing(open_database(tmp_path / "view.db")) as database:
         database.execute("INSERT INTO elements (key) VALUES (7)")
+        database.executescript("DROP TABLE migrations; DROP INDEX partitions_are_migrated")
         for name in ("end_distance", "end_rank", "completed_at"):
             database.execute(f"ALTER TABLE elements DROP COLUMN {name}")
     with closing(open_database(tmp_path / "view.db")) as database:
