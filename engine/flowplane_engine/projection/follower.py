@@ -32,6 +32,8 @@ logger = logging.getLogger(__name__)
 _READ_BYTES: Final = 128 * 1024
 # With less spare space, the view gives up its tables before the engine has to reject work.
 MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
+# A standby without history copies another view in seconds, while reading a long log under load takes minutes.
+_MAX_REPLAYED_RECORDS: Final = 1000
 _CURRENT_MS: Final = 10 * SECOND
 
 
@@ -137,6 +139,8 @@ class Follower:
                 self._verified.clear()
 
     async def _try_to_reach(self, progress: Progress) -> None:
+        # A standby may have become active since it has asked.
+        self.needs_copy &= not progress.is_active
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
             reached += [await follow(progress) for follow in self.others]
@@ -180,6 +184,9 @@ class Follower:
         """Store the records up to the log's end, and return whether that has worked."""
         projection = self._projections[partition]
         if not await self._verify(partition, log):
+            return False
+        if not projection.position and log.last > _MAX_REPLAYED_RECORDS and not self.progress.is_active:
+            self.needs_copy = True
             return False
         if projection.position < log.first - 1 and not (self.may_skip() and await self._restore(projection, log)):
             return False

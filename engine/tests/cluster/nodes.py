@@ -6,7 +6,7 @@ import socket
 import time
 from contextlib import ExitStack, contextmanager
 
-from tests.cluster.client import Client
+from tests.cluster.client import Client, wait_until
 from tests.node.process import NodeProcess
 
 SECRET = "the-secret-of-the-tests-with-enough-characters"
@@ -56,7 +56,7 @@ class ObservedCluster(Client):
             states = {(it["view"], it["view_node"], it["unviewed_records"] if is_idle else 0) for it in statuses}
             return any(states == {("current", node_id, 0)} for node_id in self.running)
 
-        self.wait_until(are_current)
+        wait_until(are_current, lambda: f"{[it.status() for it in self.running.values()]} {self.errors()}")
 
     def wait_until_idle(self):
         """Wait until no log has grown for some seconds."""

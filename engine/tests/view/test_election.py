@@ -1,8 +1,14 @@
 """Which view becomes active, and whose files are copied."""
 
+import asyncio
+from contextlib import closing
+
 import pytest
 from flowplane_engine.app.view_election import Election
+from flowplane_engine.contract.protocol import LogRange, Progress
 from flowplane_engine.contract.roles import Fitness, ViewReport
+from flowplane_engine.projection.database import open_database
+from flowplane_engine.projection.follower import Follower
 from flowplane_engine.storage.layout import Layout
 
 DOWN, EARLIER = "down", None
@@ -47,3 +53,13 @@ def test_a_generation_begins_with_the_files_of_the_last_active_view_and_never_wi
 def test_a_gap_is_not_copied_while_another_view_has_none():
     assert elect(view(last_gap=5, is_active=True), view(fitness=Fitness.BEHIND), view(0)).choose_source(0) == 1
     assert elect(view(), view(), view()).choose_source(2) == 2
+
+
+@pytest.mark.parametrize(
+    ("is_active", "records", "copies"), [(False, 5000, True), (False, 5, False), (True, 5000, False)]
+)
+def test_an_empty_standby_asks_for_a_copy_instead_of_reading_a_long_log(is_active, records, copies):
+    progress = Progress(1, True, {1: LogRange(1, records, "")}, None, 2**40, is_active=is_active)
+    with closing(open_database(":memory:")) as database:
+        asyncio.run((follower := Follower(database, progress))._try_to_reach(progress))
+    assert follower.needs_copy == copies
