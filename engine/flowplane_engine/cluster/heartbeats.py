@@ -52,6 +52,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
         max_format: the highest data format that it reads.
         wall_ms: the time of its system clock.
+        holes: its log server lacks records before these positions, so all nodes take snapshots beyond them.
         has_view: it takes requests for the view.
         tracing: how it traces instances. The others follow the active view's node.
     """
@@ -71,6 +72,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     tracing: Tracing | None = None
     shortage: str = ""
     view: ViewReport | None = None
+    holes: dict[int, int] = {}
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

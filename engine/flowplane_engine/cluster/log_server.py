@@ -6,6 +6,7 @@ import asyncio
 import errno
 import logging
 import socket
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -13,6 +14,7 @@ from flowplane_engine.cluster.identity import is_ip_address
 from flowplane_engine.log.client import LogClient, RequestFailed
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.server import SYSTEM_USER, LogServer, check_durability
+from flowplane_engine.log.stream import stream_name
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -29,6 +31,8 @@ _POLL_SECONDS: Final = 0.25
 # After this many exits without having caught up, the node reports its log server as failed.
 _MAX_EXITS: Final = 3
 _RETRY_SECONDS: Final = 2.0
+# A server notices damage only when it reads the block.
+_SEARCH_SECONDS: Final = 30.0
 
 # A restarted server is refused as a duplicate until the others notice that its old routes are dead, hence the pings.
 # The servers know each other by `routes` alone: an advertised address might be a pod's previous one.
@@ -55,6 +59,7 @@ class ClusterLogServer(LogServer):
     Attributes:
         address: where this node reaches it.
         is_current: it has caught up with every log and keeps up, so another log server may stop.
+        holes: the end of each log in which its replica lacks records, when that was found.
     """
 
     def __init__(self, folder: DataFolder, settings: ClusterSettings, identity: ClusterIdentity) -> None:
@@ -64,6 +69,8 @@ class ClusterLogServer(LogServer):
         self.address = own if is_ip_address(own.host) else replace(own, host="127.0.0.1")
         self.is_current = False
         self._identity = identity
+        self.holes: dict[int, int] = {}
+        self._searched_at = 0.0
         self._exits = 0
         self._had_full_disk = False
         self._bound = _to_bind(own), _to_bind(settings.log_routes[node_id])
@@ -119,7 +126,11 @@ class ClusterLogServer(LogServer):
         if self.is_current and any(self.name in log.missing_servers for log in logs):
             logger.warning("log_server_lags details=%s", self.folder / "server.log")
             self.is_current = False
-        if self.is_current or not self.is_running or not all(self.name in log.current_servers for log in logs):
+        if self.is_current:
+            is_due = time.monotonic() - self._searched_at > _SEARCH_SECONDS
+        else:
+            is_due = all(self.name in log.current_servers for log in logs)
+        if not is_due or not self.is_running:
             return
         try:
             async with LogClient() as observer:
@@ -127,6 +138,7 @@ class ClusterLogServer(LogServer):
                     f"tls://{self.address}", SYSTEM_USER, self._identity.password, self._identity.tls
                 )
                 await check_durability(observer, self.name)
+                await self._find_holes(observer, logs)
                 health = await observer.request("$SYS.REQ.SERVER.PING.HEALTHZ", {"server_name": self.name})
         except RequestFailed:
             return
@@ -135,6 +147,20 @@ class ClusterLogServer(LogServer):
             return
         if health["data"]["status"] == "ok":
             self.is_current, self._exits = True, 0
+
+    async def _find_holes(self, observer: LogClient, logs: Sequence[ReplicatedLog]) -> None:
+        """A server drops damaged records and stays current. While it leads, a replay may find them nowhere."""
+        self._searched_at = time.monotonic()
+        wanted = {"server_name": self.name, "accounts": True, "streams": True}
+        accounts = (await observer.request("$SYS.REQ.SERVER.PING.JSZ", wanted))["data"].get("account_details", ())
+        states = {it["name"]: it["state"] for account in accounts for it in account.get("stream_detail", ())}
+        for log in logs:
+            state = states.get(stream_name(log.partition), {})
+            if not state.get("num_deleted"):
+                self.holes.pop(log.partition, None)
+            elif log.partition not in self.holes:
+                logger.error("log_replica_damaged partition=%d records=%d", log.partition, state["num_deleted"])
+                self.holes[log.partition] = state["last_seq"]
 
 
 def _to_bind(address: Address) -> Address:

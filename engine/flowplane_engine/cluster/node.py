@@ -262,6 +262,7 @@ class ClusterNode(Node):
             tracing=self.tracing.current,
             shortage=self.capacity.shortage or "",
             view=self.view_report,
+            holes=self._server.holes if self._server else {},
         )
 
     async def _tick(self) -> None:
@@ -341,6 +342,7 @@ class ClusterNode(Node):
         await replica.watch.check(may_create=may_create)
         replica.snapshotting.record_archived(leadership.archived_position(replica.id))
         replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk
+        replica.cover(max(it.holes.get(replica.id, 0) for it in (self._describe(), *self._peers.alive.values())))
         replica.count_snapshots()
         if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
             with suppress(LogUnavailable):

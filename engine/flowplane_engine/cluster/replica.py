@@ -83,6 +83,13 @@ class ClusterReplica(Replica):
         """Read the snapshots' positions for the heartbeats."""
         self._snapshot_positions = self.snapshotting.position, self.snapshotting.unneeded_position
 
+    def cover(self, position: int) -> None:
+        """Take snapshots until this node does not need the log up to a position."""
+        is_useful = position and self.log.last_position >= max(position, self.snapshotting.position + 1)
+        if is_useful and self.snapshots.covered_position < position:
+            self.state.wants_snapshot = True
+            self.request_snapshot_check()
+
     def direct(self, highest_position: int, *, should_lead: bool) -> None:
         """Tell this replica how far other nodes have got, and whether it should take over."""
         self._highest_position, self._should_lead = highest_position, should_lead

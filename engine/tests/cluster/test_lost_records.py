@@ -103,3 +103,26 @@ def test_a_restarted_node_refuses_another_record_in_the_place_of_its_last_one(tm
     restarted.accept(theirs[0])
     with pytest.raises(RecordsLost):
         restarted.accept(theirs[1])
+
+
+def test_all_nodes_stop_depending_on_records_that_one_log_server_has_dropped(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.deploy()
+        for _ in range(60):
+            cluster.create({"note": "x" * 1000})
+        # From then on its Raft log cannot bring the records back.
+        cluster.nodes[0].stop()
+        cluster.start(0)
+        for _ in range(10):
+            cluster.create()
+        cluster.wait_until_equal()
+        cluster.kill_machine(0)
+        block = max(cluster.nodes[0].folder.glob("log/**/partition-1/msgs/*.blk"), key=lambda it: it.stat().st_size)
+        with block.open("r+b") as file:
+            file.seek(block.stat().st_size // 2)
+            file.write(b"damage" * 700)
+        cluster.start(0)
+        cluster.create()
+
+        cluster.wait_until(lambda: all(node.status()["snapshot_position"] > 70 for node in cluster.nodes.values()))
+        assert "log_replica_damaged partition=1" in cluster.nodes[0].errors
