@@ -82,10 +82,9 @@ def _start(part: Part) -> subprocess.Popen[bytes]:
     part.report.unlink(missing_ok=True)
     command = [*part.command, "--quiet", "-m", select(part.suites), f"--junit-xml={part.report}"]
     with part.log.open("wb") as log:
-        # In a session of its own, it gets exactly one interrupt, and has time to stop its servers.
-        # Linux also divides CPU time by session: in a shared one, all parts together would weigh as much as one server.
+        # In a group of its own, it gets exactly one interrupt, and has time to stop its servers.
         return subprocess.Popen(
-            command, cwd=part.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            command, cwd=part.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0
         )
 
 
