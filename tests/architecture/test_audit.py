@@ -131,7 +131,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
         if "export_id" in route.pattern:
             ids |= engine.add_export("events")
         if "<str:erasure_id>" in route.pattern:
-            Cluster.objects.filter(pk=cluster_id).update(archive_days=0)
+            Cluster.objects.filter(pk=cluster_id).update(archive_days=0, cleanup_due_at=None)
             acorns.cluster.backups.update(state="removed")
             ids |= engine.add_erasure(waits=True)
         if "monitor" in route.pattern:
