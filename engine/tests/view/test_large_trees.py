@@ -48,7 +48,8 @@ def test_a_long_timeline_loses_its_middle_but_nothing_that_a_compensation_needs(
     before = b.task("before", loop=b.loop("=for i in 1..300 return i"))
     scenario, key = run(before, b.task("book"), BUSY, PAY, b.throw("back", b.compensation()), *undo)
 
-    assert measure_bytes(scenario.database)[0] < MAX_BYTES
+    # Every table and index takes a page even without rows, which adds up to a quarter of this small disk.
+    assert measure_bytes(scenario.database)[0] - measure_bytes(ViewScenario(OTHER).database)[0] < 0.8 * MAX_BYTES
     scenario.complete("pay")
     instance = scenario.ask(f"instances/{key}")
     assert instance["is_partial"] is True
