@@ -57,7 +57,7 @@ class _NodeCollector(Collector):
             (
                 "waiting_workers",
                 "Workers that wait for jobs",
-                sum(it.jobs.waiting_workers for it in partitions) + self._node.ready_jobs.waiting_workers,
+                sum(it.jobs.waiting_workers for it in partitions) + len(self._node.ready_jobs.waiters.list_all()),
             ),
             (
                 "pending_requests",

@@ -55,6 +55,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
         holes: its log server lacks records before these positions, so all nodes take snapshots beyond them.
         has_view: it takes requests for the view.
         tracing: how it traces instances. The others follow the active view's node.
+        load: the share of a core that it has used lately.
+        served_jobs: see `ReadyJobs.list_served`.
     """
 
     node_id: int
@@ -73,6 +75,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
     shortage: str = ""
     view: ViewReport | None = None
     holes: dict[int, int] = {}
+    load: float = 0.0
+    served_jobs: frozenset[int] = frozenset()
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

@@ -75,6 +75,8 @@ class ClusterNode(Node):
         super().__init__(folder, replicas, clock, capacity)
         self._creates_logs = layout.has_log_server and not settings.requires_data
         self._pauses_appends = False
+        self._load = 0.0
+        self._served_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
         self._peers = Peers()
         self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}
@@ -115,7 +117,7 @@ class ClusterNode(Node):
     def members(self) -> list[Member]:
         """See `Node`."""
         nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
-        return [Member(node.node_id, node.host, node.port, node.version, node.shortage) for node in nodes]
+        return [Member(node.node_id, node.host, node.port, node.version, node.shortage, node.load) for node in nodes]
 
     @property
     def routes(self) -> Routes:
@@ -263,11 +265,16 @@ class ClusterNode(Node):
             shortage=self.capacity.shortage or "",
             view=self.view_report,
             holes=self._server.holes if self._server else {},
+            load=self._load,
+            served_jobs=self._served_jobs,
         )
 
     async def _tick(self) -> None:
         while True:
+            began, used = time.monotonic(), time.thread_time()
             await asyncio.sleep(TICK_SECONDS)
+            self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
+            self._served_jobs = self.ready_jobs.list_served()
             self._connected_ticks = self._connected_ticks + 1 if self._connection.client else 0
             for peer in self._peers.tick():
                 logger.info("node_gone node=%d", peer.node_id)
@@ -307,6 +314,7 @@ class ClusterNode(Node):
     def _direct_replicas(self) -> None:
         node_id, now = self.layout.node_id, time.monotonic()
         leadership = self._leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
+        self.ready_jobs.served_at_leaders = {it: node.served_jobs for it, node in leadership.leaders.items()}
         successors = leadership.rank_successors() if self._is_settled else {}
         self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
         surplus = leadership.choose_handover(node_id) if self._is_settled else None

@@ -78,6 +78,10 @@ class State(WaitTables):
         """Return the key for the next event that needs one."""
         return self.last_key + 1
 
+    def count_elements(self) -> int:
+        """Count the active element instances."""
+        return len(self.instances)
+
     def find_remote_home(self, correlation_key: str) -> int:
         """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
         if not self.outboxes:

@@ -8,7 +8,7 @@ from flowplane_engine.dmn.model import Table
 from flowplane_engine.feel import encode_json
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, read_variables
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
+from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
 
 if TYPE_CHECKING:
     from flowplane_engine.dmn.evaluation import EvaluatedDecision

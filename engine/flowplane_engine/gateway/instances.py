@@ -20,7 +20,7 @@ from flowplane_engine.gateway.arguments import (
 from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
 from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, InstanceModification
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
+from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.trace_context import TRACEPARENT
 

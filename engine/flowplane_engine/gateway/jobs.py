@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import aclosing, contextmanager, suppress
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.gateway.arguments import (
@@ -16,11 +16,12 @@ from flowplane_engine.gateway.arguments import (
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import CommandFailed, Unavailable
-from flowplane_engine.node.jobs import JobRequest
+from flowplane_engine.node.waiters import JobRequest
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+    from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
 
+    from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.instances import Job
     from flowplane_engine.node.partition import Partition
 
@@ -48,34 +49,13 @@ class JobCalls:
         if request.maxJobsToActivate == 0:
             # Unusual, but clients may request this and expect an empty response.
             return gateway.ActivateJobsResponse()
-        jobs = await self._partition.jobs.poll(
-            JobRequest(
-                type=request.type,
-                limit=request.maxJobsToActivate,
-                timeout_ms=limit_duration(request.timeout),
-                worker=request.worker,
-                wait_ms=wait_ms,
-                describe=self._describer(request.worker, request.fetchVariable),
-                size_of=gateway.ActivatedJob.ByteSize,
-            )
-        )
+        jobs = await self._partition.jobs.poll(read_request(request, request.maxJobsToActivate, wait_ms))
         return gateway.ActivateJobsResponse(jobs=jobs)
 
     async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
         check_worker(request.type, request.worker, request.timeout, request.tenantIds)
-        jobs = self._partition.jobs.stream(
-            JobRequest(
-                type=request.type,
-                limit=PUSHED_JOBS,
-                timeout_ms=limit_duration(request.timeout),
-                worker=request.worker,
-                wait_ms=0,
-                describe=self._describer(request.worker, request.fetchVariable),
-                size_of=gateway.ActivatedJob.ByteSize,
-            )
-        )
-        async with aclosing(cast("AsyncGenerator[gateway.ActivatedJob]", jobs)):
+        async with aclosing(self._partition.jobs.stream(read_request(request, PUSHED_JOBS))) as jobs:
             async for job in jobs:
                 with self._releasing_unsent([job]):
                     yield job
@@ -141,31 +121,34 @@ class JobCalls:
                 self._partition.request_commit()
             raise
 
-    def _describer(self, worker: str, names: Iterable[str]) -> Callable[[Job], gateway.ActivatedJob]:
-        """Return a function that describes a job to this worker, with all variables or those named."""
-        names = frozenset(names)
-        partition = self._partition
 
-        def describe(job: Job) -> gateway.ActivatedJob:
-            process = job.process
-            return gateway.ActivatedJob(
-                key=job.key,
-                type=job.type,
-                processInstanceKey=job.process_instance.key,
-                bpmnProcessId=process.id,
-                processDefinitionVersion=process.version,
-                processDefinitionKey=process.key,
-                elementId=job.owner.element.id,
-                elementInstanceKey=job.owner.key,
-                customHeaders=partition.engine.job_headers(job).decode(),
-                worker=worker,
-                retries=job.retries,
-                deadline=job.deadline,
-                variables=partition.engine.job_variables(job, names).decode(),
-                tenantId=DEFAULT_TENANT,
-            )
+def read_request(
+    request: gateway.ActivateJobsRequest | gateway.StreamActivatedJobsRequest, limit: int, wait_ms: int = 0
+) -> JobRequest[gateway.ActivatedJob]:
+    """Return what a worker asks for: jobs with all their variables, or with those named."""
+    worker, names = request.worker, frozenset(request.fetchVariable)
 
-        return describe
+    def describe(engine: Engine, job: Job) -> gateway.ActivatedJob:
+        process = job.process
+        return gateway.ActivatedJob(
+            key=job.key,
+            type=job.type,
+            processInstanceKey=job.process_instance.key,
+            bpmnProcessId=process.id,
+            processDefinitionVersion=process.version,
+            processDefinitionKey=process.key,
+            elementId=job.owner.element.id,
+            elementInstanceKey=job.owner.key,
+            customHeaders=engine.job_headers(job).decode(),
+            worker=worker,
+            retries=job.retries,
+            deadline=job.deadline,
+            variables=engine.job_variables(job, names).decode(),
+            tenantId=DEFAULT_TENANT,
+        )
+
+    timeout_ms = limit_duration(request.timeout)
+    return JobRequest(request.type, limit, timeout_ms, worker, wait_ms, describe, gateway.ActivatedJob.ByteSize)
 
 
 def _name_command(command: str, rejection: CommandRejected) -> CommandRejected:

@@ -1,20 +1,19 @@
-"""Activates jobs from all partitions, for the workers that are connected to this node.
-
-A worker waits here, not at the leaders: this node's replicas show where jobs are ready, and only then is that leader
-asked. So a worker never gets more jobs than it asked for, and its wait outlasts a change of leader.
-"""
+"""Activates jobs from all partitions, for the workers that are connected to this node."""
 
 from __future__ import annotations
 
 import asyncio
-from contextlib import closing, contextmanager, suppress
+from contextlib import aclosing, contextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.gateway.jobs import PUSHED_JOBS, check_worker, read_wait_ms
+from flowplane_engine.gateway.jobs import PUSHED_JOBS, check_worker, read_request, read_wait_ms
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.stream_pace import StreamPace
 from flowplane_engine.node.stream_watch import StreamWatch
+from flowplane_engine.node.waiters import HandedJob, Waiter
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.support.tasks import BackgroundTasks
 
@@ -23,11 +22,9 @@ if TYPE_CHECKING:
 
     from flowplane_engine.gateway.leaders import Leaders
     from flowplane_engine.node.node import Node
-    from flowplane_engine.node.ready_jobs import Reservation
 
 
 _NO_WAIT: Final = -1
-_NO_ROOM_SECONDS: Final = 0.1
 _DEADLINE_MARGIN_MS: Final = 5000
 
 
@@ -49,13 +46,15 @@ class RoutedJobCalls:
                     room -= len(jobs)
                     with self._releasing_unsent(jobs):
                         yield gateway.ActivateJobsResponse(jobs=jobs)
-            return
-        deadline = asyncio.get_running_loop().time() + wait_ms / 1000
-        while room and (reservation := await self._node.ready_jobs.reserve(request.type, room, deadline)):
-            if jobs := await self._take_reserved(reservation, request, room):
+        elif room:
+            for replica in self._node.replicas.values():
+                if replica.partition.accepts_commands:
+                    replica.partition.check_room()
+            wanted = read_request(request, room, wait_ms)
+            wanted.fetch = partial(self._fetch, request)
+            if jobs := await self._node.ready_jobs.poll(wanted):
                 with self._releasing_unsent(jobs):
                     yield gateway.ActivateJobsResponse(jobs=jobs)
-                return
 
     async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
@@ -63,32 +62,21 @@ class RoutedJobCalls:
         poll = gateway.ActivateJobsRequest(
             type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
         )
-        node = self._node
-        with closing(StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)) as watch:
-            while reservation := await node.ready_jobs.reserve(request.type, watch.room, None):
-                if not (count := min(reservation.count, watch.room)):
-                    node.ready_jobs.release(reservation, was_empty=False)
-                    await asyncio.sleep(_NO_ROOM_SECONDS)
-                    continue
-                # A full disk only pauses a stream.
-                with suppress(RpcError):
-                    jobs = await self._take_reserved(reservation, poll, count)
-                    with self._releasing_unsent(jobs):
-                        while jobs:
-                            watch.note_sent(jobs[0].key, jobs[0].deadline)
-                            yield jobs[0]
-                            del jobs[0]
-        raise Unavailable("The node is stopping, or cannot reach its cluster. Open the stream again.")
+        node, wanted = self._node, read_request(request, PUSHED_JOBS)
+        node.ready_jobs.check_open()
+        wanted.fetch = partial(self._fetch, poll)
+        watch = StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)
+        pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state) if node.layout.is_cluster else None
+        async with aclosing(node.ready_jobs.waiters.stream(Waiter(wanted, watch, pace))) as jobs:
+            async for job in jobs:
+                with self._releasing_unsent([job]):
+                    yield job
 
-    async def _take_reserved(
-        self, reservation: Reservation, request: gateway.ActivateJobsRequest, limit: int
-    ) -> list[gateway.ActivatedJob]:
-        jobs: list[gateway.ActivatedJob] = []
-        try:
-            jobs = await self._take(reservation.partition, request, limit)
-        finally:
-            self._node.ready_jobs.release(reservation, was_empty=not jobs)
-        return jobs
+    async def _fetch(self, request: gateway.ActivateJobsRequest, partition: int, limit: int) -> list[HandedJob]:
+        return [
+            HandedJob(job.key, job.deadline, job, job.ByteSize(), lambda it: self._release([it.description]))
+            for job in await self._take(partition, request, limit)
+        ]
 
     async def _take(
         self, partition: int, request: gateway.ActivateJobsRequest, limit: int

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import secrets
 from functools import partial
-from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
 from flowplane_engine.gateway.arguments import limit_duration
+from flowplane_engine.gateway.placement import Placement
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,8 +40,7 @@ class Router:
     def __init__(self, node: Node, leaders: Leaders) -> None:
         self._node = node
         self._leaders = leaders
-        # Nodes that each start with the first partition would give it more than its share.
-        self._rotation = count(secrets.randbelow(len(node.replicas)))
+        self._choose_next = Placement(node).choose
 
     @property
     def handlers(self) -> Handlers:
@@ -75,9 +73,3 @@ class Router:
         partition = partition_of_key(getattr(request, field))
         # Any partition can say that it does not know a key.
         return partition if partition in self._node.replicas else FIRST_PARTITION
-
-    def _choose_next(self, _: object) -> int:
-        """Take the partitions in rotation, skipping those without a leader."""
-        node = self._node
-        led = [partition for partition in node.replicas if node.find_leader(partition) is not None]
-        return led[next(self._rotation) % len(led)] if led else FIRST_PARTITION

@@ -15,7 +15,7 @@ from flowplane_engine.gateway.filters import compile_filter
 from flowplane_engine.gateway.own_protocol import Done, Found, Matches
 from flowplane_engine.gateway.search import Candidates
 from flowplane_engine.gateway.user_task_rows import TASK_FILTERS, VARIABLE_FILTERS, UserTaskRow, list_variables
-from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
+from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Mapping

@@ -44,6 +44,7 @@ class Member:
     port: int
     version: str = __version__
     shortage: str = ""
+    load: float = 0.0
 
 
 class Node(ABC):
@@ -126,7 +127,7 @@ class Node(ABC):
         """End every poll that is still waiting for jobs, because this node is about to stop."""
         self.ready_jobs.end_waits()
         for replica in self.replicas.values():
-            replica.partition.jobs.end_waits()
+            replica.partition.jobs.own.end_polls()
 
     # For the view -----------------------------------------------------------------------------------------------------
 

@@ -1,81 +1,82 @@
-"""Tells this node's waiting workers, in the order in which they came, which partition has jobs for them."""
+"""Finds jobs for this node's workers in all partitions.
+
+A partition that this node leads serves them itself. For the others, this node's replicas show where jobs are ready, and
+only then is that leader asked. So a worker never gets more jobs than it asked for, and outlasts a change of leader.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import Counter
-from contextlib import suppress
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
+from zlib import crc32
+
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.waiters import Waiter, Waiters
+from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
     from flowplane_engine.node.replica import Replica
+    from flowplane_engine.node.waiters import HandedJob, JobRequest
 
-# A replica lags, so it may show jobs that are taken. Without a pause, workers would ask for them in a tight loop.
-_EMPTY_PAUSE_SECONDS: Final = 0.05
+T = TypeVar("T")
 
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Reservation:
-    """A worker may ask a partition for this many jobs, and this node's other workers leave them to it meanwhile."""
-
-    type: str
-    partition: int
-    count: int
+_RETRY_SECONDS: Final = 0.05
+# A leader's own workers get this long to come back for more. A job costs a third as much there.
+_HEAD_START_SECONDS: Final = 0.2
+_RECENT_SECONDS: Final = 1.0
+_MAX_SERVED_TYPES: Final = 200
+_ENDED: Final = "The node is stopping, or cannot reach its cluster. Open the stream again."
 
 
 class ReadyJobs:
-    """Watches the replicas for jobs that can be activated."""
+    """Watches the replicas for jobs that can be activated.
+
+    Attributes:
+        served_at_leaders: what `list_served` returns on each partition's leader.
+    """
 
     def __init__(self, replicas: Mapping[int, Replica]) -> None:
+        self.waiters = Waiters(self._offer)
+        self.served_at_leaders: Mapping[int, Collection[int]] = {}
         self._replicas = replicas
-        self._waiting: dict[str, dict[asyncio.Future[Reservation | None], int]] = {}
-        self._reserved: Counter[tuple[str, int]] = Counter()
-        self._paused: dict[int, set[Reservation]] = {partition: set() for partition in replicas}
+        self._asked: Counter[tuple[str, int]] = Counter()
+        # A replica lags, so it may show jobs that are taken. Without a pause, workers would ask in a tight loop.
+        self._empty: dict[int, set[str]] = {partition: set() for partition in replicas}
         # For each job type that has ready jobs, the partition that was asked last.
         self._last_asked: dict[str, int] = {}
+        self._polled_at: dict[int, float] = {}
+        self._retry: asyncio.TimerHandle | None = None
+        self._background = BackgroundTasks()
         self._has_ended = False
         for replica in replicas.values():
+            replica.partition.jobs.shared = self.waiters
             replica.listeners.append(self._notice_change)
 
-    @property
-    def waiting_workers(self) -> int:
-        """Count the workers that wait for jobs."""
-        return sum(map(len, self._waiting.values()))
+    async def poll(self, request: JobRequest[T]) -> list[T]:
+        """Wait for jobs of any partition."""
+        if len(self._polled_at) < _MAX_SERVED_TYPES:
+            self._polled_at[_digest(request.type)] = time.monotonic()
+        return [] if self._has_ended else await self.waiters.poll(Waiter(request))
 
-    async def reserve(self, job_type: str, limit: int, deadline: float | None) -> Reservation | None:
-        """Wait for jobs, and `release` them afterwards. Return None at the loop's deadline, or if the wait is ended."""
-        loop = asyncio.get_running_loop()
-        if self._has_ended or (deadline is not None and loop.time() >= deadline):
-            return None
-        future: asyncio.Future[Reservation | None] = loop.create_future()
-        self._waiting.setdefault(job_type, {})[future] = limit
-        timer = None if deadline is None else loop.call_at(deadline, _end_wait, future)
-        self._offer(job_type)
-        try:
-            return await future
-        except asyncio.CancelledError:
-            if future.done() and not future.cancelled() and (reservation := future.result()):
-                self.release(reservation, was_empty=False)
-            raise
-        finally:
-            if timer is not None:
-                timer.cancel()
-            self._remove(job_type, future)
+    def check_open(self) -> None:
+        """Raise `Unavailable` after `end_waits`."""
+        if self._has_ended:
+            raise Unavailable(_ENDED)
 
-    def release(self, reservation: Reservation, *, was_empty: bool) -> None:
-        """End a reservation. If the leader had no jobs, it lasts until the replica changes or a short pause is over."""
-        if was_empty:
-            self._paused[reservation.partition].add(reservation)
-            asyncio.get_running_loop().call_later(_EMPTY_PAUSE_SECONDS, self._end_pause, reservation)
-            return
-        key = reservation.type, reservation.partition
-        self._reserved[key] -= reservation.count
-        if not self._reserved[key]:
-            del self._reserved[key]
-        self._offer(reservation.type)
+    def list_served(self) -> frozenset[int]:
+        """Return digests of the job types whose workers on this node keep up."""
+        recently = time.monotonic() - _RECENT_SECONDS
+        self._polled_at = {digest: at for digest, at in self._polled_at.items() if at > recently}
+        waiting = [
+            _digest(job_type)
+            for job_type, waiters in self.waiters.by_type.items()
+            if any(it.pace is None or it.pace.limit(1, 0) for it in waiters)
+        ]
+        return frozenset([*self._polled_at, *waiting[:_MAX_SERVED_TYPES]])
 
     def rotate(self, job_type: str) -> list[int]:
         """Return all partitions, beginning after the one that was asked last, so that none of them starves."""
@@ -92,43 +93,93 @@ class ReadyJobs:
 
     def end_current_waits(self) -> None:
         """End the waits, but allow new ones."""
-        for waiting in self._waiting.values():
-            for future in waiting:
-                _end_wait(future)
+        self.waiters.end_polls()
+        self.waiters.fail_all(Unavailable(_ENDED))
 
     def _notice_change(self, replica: Replica) -> None:
-        for reservation in list(self._paused[replica.id]):
-            self._end_pause(reservation)
-        if self._waiting:
-            for job_type in replica.state.ready_jobs.keys() & self._waiting.keys():
-                self._offer(job_type)
-
-    def _end_pause(self, reservation: Reservation) -> None:
-        with suppress(KeyError):
-            self._paused[reservation.partition].remove(reservation)
-            self.release(reservation, was_empty=False)
+        replica.partition.jobs.ages.note(replica.state.last_key)
+        self._empty[replica.id].clear()
+        if job_types := replica.state.ready_jobs.keys() & self.waiters.by_type.keys():
+            self._offer_again_soon()
+        # A leader has just handed out what it could. Another batch at once would only find the same.
+        for job_type in () if replica.partition.accepts_commands else job_types:
+            self._offer(job_type)
 
     def _offer(self, job_type: str) -> None:
-        while waiting := self._waiting.get(job_type):
-            partition = next((it for it in self.rotate(job_type) if self._count_free(job_type, it) > 0), None)
-            if partition is None:
+        ready = [it for it in self._replicas.values() if job_type in it.state.ready_jobs]
+        if not ready:
+            self._last_asked.pop(job_type, None)
+            return
+        self._offer_again_soon()
+        own = [it for it in ready if it.partition.accepts_commands]
+        for replica in own:
+            replica.partition.request_commit()
+        for waiter in list(self.waiters.by_type.get(job_type, ())):
+            if not (others := [it for it in ready if it not in own and self._count_free(job_type, it) > 0]):
                 return
-            future, limit = next(iter(waiting.items()))
-            if not future.done():
-                count = min(limit, self._count_free(job_type, partition))
-                self._reserved[job_type, partition] += count
-                future.set_result(Reservation(job_type, partition, count))
-            self._remove(job_type, future)
+            if not (own and waiter.is_promised):
+                self._serve(waiter, own + others)
 
-    def _count_free(self, job_type: str, partition: int) -> int:
-        return len(self._replicas[partition].state.ready_jobs.get(job_type, ())) - self._reserved[job_type, partition]
+    def _serve(self, waiter: Waiter, replicas: list[Replica]) -> None:
+        job_type = waiter.request.type
+        last = self._last_asked.get(job_type, 0)
+        for replica in sorted(replicas, key=lambda it: (it.id <= last, it.id)):
+            if (room := waiter.find_room(replica.partition.jobs.find_waited_seconds(job_type))) <= 0:
+                continue
+            self._last_asked[job_type] = replica.id
+            if replica.partition.accepts_commands:
+                waiter.is_promised = True
+                return
+            count = min(room, self._count_free(job_type, replica))
+            self._asked[job_type, replica.id] += count
+            waiter.pending_jobs += count
+            self.waiters.note_served(waiter)
+            self._background.start(self._fetch(waiter, replica.id, count))
+            return
 
-    def _remove(self, job_type: str, future: asyncio.Future[Reservation | None]) -> None:
-        waiting = self._waiting.get(job_type, {})
-        if waiting.pop(future, None) is not None and not waiting:
-            del self._waiting[job_type]
+    def _count_free(self, job_type: str, replica: Replica) -> int:
+        """Count the jobs that this node may ask another one for."""
+        if job_type in self._empty[replica.id]:
+            return 0
+        is_served = _digest(job_type) in self.served_at_leaders.get(replica.id, ())
+        if is_served and replica.partition.jobs.find_waited_seconds(job_type) < _HEAD_START_SECONDS:
+            return 0
+        return len(replica.state.ready_jobs[job_type]) - self._asked[job_type, replica.id]
+
+    async def _fetch(self, waiter: Waiter, partition: int, count: int) -> None:
+        """The answer must be read even if the worker leaves, or its jobs would stay locked."""
+        request = waiter.request
+        assert request.fetch is not None
+        jobs: list[HandedJob] = []
+        try:
+            jobs = await request.fetch(partition, count if waiter.is_stream else request.limit)
+        except Exception as error:  # noqa: BLE001 - the worker's call reports it
+            # A full disk only pauses a stream.
+            if not waiter.is_stream:
+                waiter.fail(error)
+        self._asked -= Counter({(request.type, partition): count})
+        waiter.pending_jobs -= count
+        if jobs:
+            for job in () if waiter.is_closed else jobs:
+                waiter.expect(job)
+            waiter.deliver(jobs)
+        else:
+            self._empty[partition].add(request.type)
+            waiter.is_expired |= self._has_ended
+            self.waiters.add(waiter)
+        self._offer(request.type)
+
+    def _offer_again_soon(self) -> None:
+        if self._retry is None:
+            self._retry = asyncio.get_running_loop().call_later(_RETRY_SECONDS, self._offer_all)
+
+    def _offer_all(self) -> None:
+        self._retry = None
+        for job_types in self._empty.values():
+            job_types.clear()
+        for job_type in list(self.waiters.by_type):
+            self._offer(job_type)
 
 
-def _end_wait(future: asyncio.Future[Reservation | None]) -> None:
-    if not future.done():
-        future.set_result(None)
+def _digest(job_type: str) -> int:
+    return crc32(job_type.encode())

@@ -12,6 +12,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import (
     catch,
     end,
+    loop,
     message,
     process,
     receive_task,
@@ -153,6 +154,30 @@ def test_polls_and_streams_wait_on_one_node_for_the_jobs_of_all_partitions(clust
         missing.discard(next(stream).processInstanceKey)
     stream.cancel()
     cluster.wait_until(lambda: b"flowplane_engine_waiting_workers 0.0" in cluster.nodes[1].request("/metrics")[1])
+
+
+def test_a_slow_worker_on_the_leader_leaves_most_jobs_to_a_fast_one_elsewhere(cluster):
+    cluster.deploy(
+        process(
+            start(),
+            receive_task("go", message("go", '="shared"')),
+            service_task("task", "shared", loop=loop("=for i in 1..600 return i")),
+            process_id="shared",
+        )
+    )
+    leader = cluster.wait_until_healthy()[partition_of_key(cluster.create(process_id="shared"))]
+    request = pb.StreamActivatedJobsRequest(type="shared", worker="slow", timeout=600_000)
+    slow = cluster.nodes[leader].gateway.StreamActivatedJobs(request, timeout=200)
+    with ThreadPoolExecutor() as pool:
+        fast = pool.submit(cluster.poll, "shared", wait_ms=90_000, node_id=(leader + 1) % 3)
+        for node in (cluster.nodes[leader], cluster.nodes[(leader + 1) % 3]):
+            cluster.wait_until(lambda node=node: b"flowplane_engine_waiting_workers 1.0" in node.request("/metrics")[1])
+
+        cluster.publish("go", "shared")
+
+        assert len(fast.result()) > 200
+    assert next(slow).type == "shared"
+    slow.cancel()
 
 
 def test_every_node_counts_the_instances_of_all_partitions(cluster):
