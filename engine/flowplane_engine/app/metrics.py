@@ -10,6 +10,7 @@ from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4 as CONTENT_TYP
 from prometheus_client.registry import Collector
 
 from flowplane_engine.core.instances import Incident
+from flowplane_engine.core.listings import count_waits
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,8 +53,13 @@ class _NodeCollector(Collector):
             ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
             ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
             ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
-            ("incidents", "Open incidents", sum(type(wait) is Incident for it in states for wait in it.waits.values())),
-            ("element_instances", "Active element instances", sum(len(it.instances) for it in states)),
+            ("incidents", "Open incidents", count_waits(states)[Incident.__name__]),
+            ("element_instances", "Active element instances", sum(it.count_elements() for it in states)),
+            (
+                "paged_items",
+                "Instances, messages and subscriptions on disk",
+                sum(it.pages.totals.pages for it in states),
+            ),
             (
                 "waiting_workers",
                 "Workers that wait for jobs",

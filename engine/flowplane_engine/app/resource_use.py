@@ -12,8 +12,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.protocol import MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
+from flowplane_engine.core.listings import list_roots
 from flowplane_engine.core.message_quota import SHARE_FOR_ANY_NAME
 from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.process_versions import MODEL_FACTOR
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.node.capacity import return_free_memory
 
@@ -25,8 +27,6 @@ if TYPE_CHECKING:
 
 _MAX_ROWS: Final = 20
 _MAX_NAME_LENGTH: Final = 1000
-# A compiled model takes about this many times the bytes of its file.
-_MODEL_FACTOR: Final = 3
 # No command runs during a measurement, so a costly one is used for this many times as long as it took.
 _REST: Final = 50
 _COSTLY_SECONDS: Final = 0.02
@@ -69,18 +69,15 @@ class ResourceMeter:
         if self._use is None or time.monotonic() - self._measured_at > max(max_age_seconds, self._rest_seconds):
             return_free_memory()
             started_at, capacity, states = time.process_time(), self._node.capacity, self._node.list_states()
-            files = [
-                *(it.xml for it in states[0].processes.values()),
-                *(it.content for it in states[0].resources.by_key.values()),
-            ]
+            files = [it.content for it in states[0].resources.by_key.values()]
             self._use = ResourceUse(
                 memory_size=capacity.memory_bytes,
                 memory_limit=capacity.full_bytes,
                 processes=_measure_processes(states),
                 messages=_measure_messages(states),
                 unreceived_size=sum(state.messages.unreceived_bytes for state in states),
-                version_count=len(files),
-                models_size=_MODEL_FACTOR * len(states) * sum(map(len, files)),
+                version_count=len(files) + len(states[0].processes),
+                models_size=sum(it.processes.size + MODEL_FACTOR * sum(map(len, files)) for it in states),
                 disk_free_size=capacity.disk.free_bytes,
                 disk_sizes=_measure_files(self._folder),
             )
@@ -93,14 +90,15 @@ def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
     """Return the largest processes, and all that are paused or have a stopped instance."""
     uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for state in states for it in state.latest}
     for state in states:
-        for root in state.instances.values():
-            if root.top is None and root.key not in state.processes:
-                use = uses[root.element.id]
-                use.count += 1
-                use.size += root.tree_size
-                use.stopped_count += root.key in state.stopped
-                if root.tree_size > use.largest_size:
-                    use.largest_key, use.largest_size = str(root.key), root.tree_size
+        for (process_id,), count in state.pages.count("trees").items():
+            uses[process_id].count += count
+        for root in list_roots(state):
+            use = uses[root.element.id]
+            use.count += 1
+            use.size += root.tree_size
+            use.stopped_count += root.key in state.stopped
+            if root.tree_size > use.largest_size:
+                use.largest_key, use.largest_size = str(root.key), root.tree_size
     ranked = sorted(uses.values(), key=attrgetter("size"), reverse=True)
     return [use for rank, use in enumerate(ranked) if rank < _MAX_ROWS or use.is_paused or use.stopped_count]
 
@@ -108,6 +106,10 @@ def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
 def _measure_messages(states: Sequence[State]) -> list[MessageUse]:
     uses: dict[str, MessageUse] = {}
     for state in states:
+        for (name,), count in state.pages.count("messages").items():
+            paged = uses.setdefault(name, MessageUse(name[:_MAX_NAME_LENGTH]))
+            paged.count += count
+            paged.size += state.pages.count("bytes")[name,]
         for message in state.messages.values():
             if (use := uses.get(message.name)) is None:
                 use = uses[message.name] = MessageUse(message.name[:_MAX_NAME_LENGTH])

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from operator import attrgetter, countOf
 from typing import TYPE_CHECKING
 
 from flowplane_engine.backup.contents import Counts
 from flowplane_engine.core.instances import Incident, Job, MessageSubscription, Timer
+from flowplane_engine.core.listings import count_instances, count_waits
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -16,19 +15,14 @@ if TYPE_CHECKING:
 
 
 def count_running(states: Sequence[State], at: int) -> Counts:
-    """Count over all partitions. The loops run in C, because no command is served meanwhile."""
-    waits: Counter[type] = Counter()
-    instances = 0
-    for state in states:
-        waits.update(map(type, state.waits.values()))
-        # Each process version has a root of its own, for its start events.
-        instances += countOf(map(attrgetter("parent"), state.instances.values()), None) - len(state.processes)
+    """Count over all partitions."""
+    waits = count_waits(states)
     return Counts(
         at=at,
-        instances=instances,
-        jobs=waits[Job],
-        timers=waits[Timer],
-        subscriptions=waits[MessageSubscription],
-        incidents=waits[Incident],
+        instances=sum(map(count_instances, states)),
+        jobs=waits[Job.__name__],
+        timers=waits[Timer.__name__],
+        subscriptions=waits[MessageSubscription.__name__],
+        incidents=waits[Incident.__name__],
         processes=len(states[0].processes),
     )

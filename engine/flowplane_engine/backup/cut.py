@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import msgspec
+
 from flowplane_engine.core.events import RequestReceived, RequestsDelivered
 from flowplane_engine.storage.records import RecordReader
 
@@ -43,6 +45,7 @@ def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterato
             while (found := upcoming[partition]) is not None and _has_causes(found[1], partition, states):
                 replay.position = found[0]
                 replay.apply_batch(found[1])
+                replay.make_room(len(msgspec.msgpack.encode(found[1].events)))
                 upcoming[partition], has_advanced = next(batches[partition], None), True
 
 

@@ -23,6 +23,7 @@ from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.storage.new_log import SavedState, create_logs
+from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
@@ -126,11 +127,13 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
-    backup = None if is_copied else await _load(versions, settings, requested)
+    folder = DataFolder(versions.make_scratch_folder(), layout)
+    memory = layout.partitions, settings.memory_limit_bytes
+    pagings = {it: Paging(folder.snapshots_of(it), it, *memory) for it in layout.partition_ids}
+    backup = None if is_copied else await _load(versions, settings, requested, pagings)
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
     states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
-    folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
     if backup is not None:
         write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
@@ -153,6 +156,8 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
         raise CannotRun(
             Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
         ) from error
+    for partition in states:
+        pagings[partition].close_at(folder.snapshots_of(partition).positions[0], 0)
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
@@ -173,11 +178,11 @@ def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[in
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
 
 
-async def _load(versions: DataVersions, settings: Settings, requested: Origin) -> _Backup:
+async def _load(versions: DataVersions, settings: Settings, requested: Origin, pagings: dict[int, Paging]) -> _Backup:
     try:
         await fetch(versions, settings, requested)
         erasures = open_erasures(versions.fetched, settings, requested.backup)
-        return _read(versions.fetched, Sealer(settings.sealing_keys))._replace(erasures=erasures)
+        return _read(versions.fetched, Sealer(settings.sealing_keys), pagings)._replace(erasures=erasures)
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
@@ -186,13 +191,14 @@ async def _load(versions: DataVersions, settings: Settings, requested: Origin) -
         ) from None
 
 
-def _read(folder: Path, sealer: Sealer) -> _Backup:
+def _read(folder: Path, sealer: Sealer, pagings: dict[int, Paging]) -> _Backup:
     replays, batches = {}, {}
     try:
         manifest = Manifest.read(folder)
         for partition, content in manifest.partitions.items():
             snapshot = read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
-            replays[partition], batches[partition] = Replay(snapshot), _select_batches(folder, manifest, partition)
+            replays[partition] = pagings[partition].start_from(snapshot)
+            batches[partition] = _select_batches(folder, manifest, partition)
         replay_together(replays, batches)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None

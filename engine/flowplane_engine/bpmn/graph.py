@@ -247,7 +247,7 @@ class Element:
         return f"<{self.behavior.name} {self.id}>"
 
 
-@dataclass(slots=True, eq=False, repr=False)
+@dataclass(slots=True, weakref_slot=True, eq=False, repr=False)
 class Process:
     """One version of a process.
 

@@ -89,7 +89,7 @@ class ClusterNode(Node):
         self._has_news = asyncio.Event()
         for replica in replicas.values():
             replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
-            replica.partition.find_common_format = lambda: self._leadership.common_format
+            replica.partition.room.find_common_format = lambda: self._leadership.common_format
 
     # See `Node` -------------------------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.cluster.heartbeats import TICK_SECONDS, ReplicaReport
 from flowplane_engine.cluster.log_watch import LogWatch
 from flowplane_engine.cluster.lost_records import KeptState
+from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogUnavailable, RecordsLost
 from flowplane_engine.log.replicated import ReplicatedLog
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _RETRY_SECONDS: Final = 0.25
+_RELOAD_SECONDS: Final = 2.0
 # Beyond this, announced records are dropped and read from the log later.
 _MAX_ANNOUNCED_BYTES: Final = 16 * 1024 * 1024
 
@@ -132,6 +134,8 @@ class ClusterReplica(Replica):
                     await self.snapshotting.cancel()
             except MemoryInvalid:
                 pass
+            except PagesFailed:
+                await asyncio.sleep(_RELOAD_SECONDS)
             except _Behind:
                 while not self._is_stopping and not await self.fetch_snapshot(self):
                     await asyncio.sleep(_RETRY_SECONDS)
@@ -163,7 +167,7 @@ class ClusterReplica(Replica):
         self.is_loaded = False
         self.forget()
         with loading():
-            replay = self.start_replay()
+            replay = self.paging.start_replay()
             self.log.continue_after(replay.position)
             self.adopt(replay)
             self.is_loaded = True

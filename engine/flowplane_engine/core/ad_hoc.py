@@ -165,7 +165,7 @@ class AdHocSubprocesses:
             self.continue_after(instance, instance.element.body)
 
     def _find_subprocess(self, key: int, element_ids: set[str]) -> ElementInstance:
-        instance = None if key in self._state.processes else self._state.instances.get(key)
+        instance = self._state.find_instance(key)
         if instance is not None and _is_subprocess(instance):
             return instance
         if instance is None or not instance.is_process_instance:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 # Results that workers still deliver may take a stopped tree this far beyond its budget.
 _TOLERANCE = 1.25
 # One request can bring this much. Many smaller trees are ordinary load, which a shortage slows without incidents.
-_LARGE_BYTES = 4 * MEGABYTE
+LARGE_BYTES = 4 * MEGABYTE
 # On the smallest size, a whole budget leaves hardly anything before a shortage.
 _SHARE_OF_SEVERAL = 0.75
 # A process is to blame for tight memory only if its own large trees take this share of the budget.
@@ -103,13 +103,13 @@ class Budgets:
         if size <= self._check_at.setdefault(root.key, root.tree_size + _SLACK_BYTES):
             return False
         states = self._state, *self.room.list_others()
-        large = [it for state in states for it in state.instances.values() if it.tree_size > _LARGE_BYTES]
+        large = [it for state in states for it in state.instances.values() if it.tree_size > LARGE_BYTES]
         shared = self.instance_bytes * (1 if large == [root] else _SHARE_OF_SEVERAL)
         own = sum(it.tree_size for it in large if it.element.id == root.element.id)
         if sum(it.tree_size for it in large) > shared and own > _BLAMED_SHARE * self.instance_bytes:
             return True
         # Counting reads all instances.
-        self._check_at[root.key] = size + _LARGE_BYTES // 2
+        self._check_at[root.key] = size + LARGE_BYTES // 2
         return False
 
     def check_start(self, *process_ids: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.cron import is_cron
@@ -13,13 +14,15 @@ from flowplane_engine.core.events import (
     FormatRaised,
     IncidentReason,
     MessageSubscribed,
+    SignalContinued,
+    SignalPostponed,
     SignalSubscribed,
     Step,
     TimerRepeated,
     TimerStarted,
     WaitEnded,
 )
-from flowplane_engine.core.formats import DECISIONS_FORMAT
+from flowplane_engine.core.formats import CONTROLS_FORMAT, DECISIONS_FORMAT, require_format
 from flowplane_engine.core.instances import (
     ConditionSubscription,
     MessageSubscription,
@@ -27,7 +30,14 @@ from flowplane_engine.core.instances import (
     Subscription,
     Timer,
 )
-from flowplane_engine.core.limits import BYTES_FOR_EACH_RECEIVER, MAX_VISIBLE_BYTES, PAUSE_MS, find_excess, has_room
+from flowplane_engine.core.limits import (
+    BYTES_FOR_EACH_RECEIVER,
+    MAX_VISIBLE_BYTES,
+    MAX_WRITTEN_BYTES,
+    PAUSE_MS,
+    find_excess,
+    has_room,
+)
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
@@ -48,6 +58,10 @@ if TYPE_CHECKING:
 
     # Builds the event that opens a wait, from its key and its owner's key.
     PlannedWait: TypeAlias = Callable[[int, int], Event]
+
+
+# If more of a signal's receivers are on disk, it is delivered in portions of this size.
+RECEIVERS_AT_ONCE = 500
 
 
 class EventCatcher:
@@ -175,11 +189,12 @@ class EventCatcher:
     def broadcast(self, name: str, variables: bytes) -> None:
         """Deliver a client's signal on all partitions. Raises `CommandRejected`."""
         subscriptions, room = self._list_subscriptions(name), self._tokens.budgets.room
-        if excess := find_excess(variables, len(subscriptions)):
+        if excess := find_excess(variables, len(subscriptions or ())):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
         if room.refusal or room.is_tight:
             receivers = self._list_everywhere(name)
-            if all(map(_is_start, receivers)):
+            is_awaited = any(any(it.pages.list_entries("signals", name)) for it in (self._state, *room.list_others()))
+            if not is_awaited and all(map(_is_start, receivers)):
                 room.check_new_work()
                 self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
             adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
@@ -195,7 +210,7 @@ class EventCatcher:
             StepHeld: it has led to itself too often.
         """
         subscriptions = self._list_subscriptions(name)
-        if excess := find_excess(instance.variables, len(subscriptions)):
+        if excess := find_excess(instance.variables, len(subscriptions or ())):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
         starts = sum(map(_is_start, self._list_everywhere(name)))
         self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts))
@@ -204,10 +219,18 @@ class EventCatcher:
         states = self._state, *self._tokens.budgets.room.list_others()
         return [it for state in states for it in state.signal_subscriptions.get(name, {}).values()]
 
-    def _list_subscriptions(self, name: str) -> list[SignalSubscription]:
-        return list(self._state.signal_subscriptions.get(name, {}).values())
+    def _list_subscriptions(self, name: str) -> list[SignalSubscription] | None:
+        """Return a signal's subscriptions, or None if it must be postponed. Its repetitions keep their order."""
+        state = self._state
+        if any(it.signal.name == name for it in state.signals):
+            return None
+        while state.pages.load_receivers(name, 0, RECEIVERS_AT_ONCE) < inf:
+            # A node of an earlier release has them all in memory, so they fit.
+            if max(state.format, self._tokens.budgets.room.find_common_format()) >= CONTROLS_FORMAT:
+                return None
+        return [it for _, it in sorted(state.signal_subscriptions.get(name, {}).items())]
 
-    def _send_signal(self, subscriptions: list[SignalSubscription], signal: DeliverSignal) -> None:
+    def _send_signal(self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal) -> None:
         self._tokens.written_bytes += len(signal.variables) if self._state.outboxes else 0
         self._tokens.send(ALL_OTHERS, signal)
         self._deliver_signal(subscriptions, signal)
@@ -216,18 +239,37 @@ class EventCatcher:
         """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
         name, subscriptions = signal.name, self._list_subscriptions(signal.name)
         self._tokens.chains.receive(signal)
-        if not (excess := find_excess(signal.variables, len(subscriptions))):
+        if not (excess := find_excess(signal.variables, len(subscriptions or ()))):
             self._deliver_signal(subscriptions, signal)
             return
-        for wait in subscriptions:
+        for wait in subscriptions or ():
             if _is_start(wait):
                 self._deliver_signal([wait], signal)
             else:
                 reason = f"The signal {name!r} {excess}"
                 self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, wait.key)
 
-    def _deliver_signal(self, subscriptions: list[SignalSubscription], signal: DeliverSignal) -> None:
-        for subscription in subscriptions:
+    def take_receivers(self) -> list[SignalSubscription]:
+        """Return the next portion of the first postponed signal's subscriptions. It is no longer owed to them."""
+        state, owed = self._state, self._state.signals[0]
+        limit = min(RECEIVERS_AT_ONCE, MAX_WRITTEN_BYTES // (len(owed.signal.variables) + 1) or 1)
+        until = int(min(state.pages.load_receivers(owed.signal.name, owed.after, limit), owed.until))
+        waiting = state.signal_subscriptions.get(owed.signal.name, {})
+        keys = sorted(key for key in waiting if owed.after < key <= until)[:limit]
+        self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else until))
+        return [waiting[key] for key in keys]
+
+    def continue_signal(self) -> None:
+        """Deliver the first postponed signal to its next receivers."""
+        signal = self._state.signals[0].signal
+        self._tokens.chains.receive(signal)
+        self._deliver_signal(self.take_receivers(), signal)
+
+    def _deliver_signal(self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal) -> None:
+        if subscriptions is None:
+            require_format(self._tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
+            self._tokens.emit(SignalPostponed(signal, 0, self._state.last_key))
+        for subscription in subscriptions or ():
             if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
                 receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key
                 self._tokens.chains.note_receiver(receiver, signal)

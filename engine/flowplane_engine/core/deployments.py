@@ -125,7 +125,7 @@ class Deployments:
             CommandRejected: there is none.
         """
         deployed = self._state.resources
-        decision = deployed.decisions.get(decision_key) if decision_key else deployed.latest_decisions.get(decision_id)
+        decision = deployed.find_decision(decision_key) if decision_key else deployed.latest_decisions.get(decision_id)
         if decision is None:
             description = f"key {decision_key}" if decision_key else f"id {decision_id!r}"
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the {description} is deployed.")
@@ -189,7 +189,7 @@ class Deployments:
             process = state.latest.get(process_id)
             description = f"with the id {process_id!r}"
         else:
-            process = state.versions.get((process_id, version))
+            process = state.processes.get(state.processes.by_number.get((process_id, version), 0))
             description = f"with the id {process_id!r} in version {version}"
         if process is None:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tokens import Tokens
 
 _RETRY_MS = 1000
+# Stands for the next receivers of a postponed signal.
+_SIGNAL_KEY = 0
 
 
 class DueItemFailed(Exception):
@@ -50,7 +52,7 @@ class DueItems:
 
     def find_next(self) -> int | None:
         """Return when `process` has something to do, or earlier."""
-        if self._waits_for_memory:
+        if self._waits_for_memory or self._state.signals:
             return self._state.now
         first = self._state.due.first
         return min(first or self._retry_at, self._retry_at) if self._refused_starts else first
@@ -64,18 +66,26 @@ class DueItems:
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
                 state.due.schedule(timer, timer.due)
+        may_load = self._tokens.budgets.room.max_growth is None
         # Those that must wait make no events.
         for _ in range(10 * MAX_DUE_EVENTS):
-            if not may_go_on() or (item := state.due.take(state.now)) is None:
+            if not may_go_on() or (item := state.due.take(state.now, may_load=may_load)) is None:
                 break
-            due, key = item
-            try:
-                self._process_item(key, due)
-                self._execution.run(is_due=True)
-            except Exception as error:
-                raise DueItemFailed(key) from error
+            self._run(*item)
+        if state.signals:
+            self._run(0, _SIGNAL_KEY)
         if not self._waits_for_memory:
             self._tokens.chains.forget_before(state.due.first)
+
+    def _run(self, due: int, key: int) -> None:
+        try:
+            if key == _SIGNAL_KEY:
+                self._catcher.continue_signal()
+            else:
+                self._process_item(key, due)
+            self._execution.run(is_due=True)
+        except Exception as error:
+            raise DueItemFailed(key) from error
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
@@ -112,6 +122,9 @@ class DueItems:
     def _is_refused_start(self, wait: Wait) -> bool:
         if wait.owner.key in self._state.processes:
             try:
+                # Full memory would never stop these, and they would fill the disk.
+                if self._state.pages.totals.pages:
+                    self._tokens.budgets.room.check_new_work()
                 self._tokens.budgets.check_start(wait.owner.element.id)
             except CommandRejected:
                 self._refused_starts.add(wait.key)
@@ -121,7 +134,11 @@ class DueItems:
 
     def set_aside(self, key: int) -> None:
         """Turn an item that always fails into an incident."""
-        wait = self._state.waits.get(key)
+        if key == _SIGNAL_KEY and self._state.signals:
+            for it in self._catcher.take_receivers():
+                reason = f"The engine failed unexpectedly at the signal {it.name!r}. Send it again."
+                self._tokens.raise_incident(it.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, it.key)
+        wait = self._state.find_wait(key)
         message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
         match wait:
             case Timer():

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.instances import Wait
     from flowplane_engine.core.message_buffer import Message
+    from flowplane_engine.core.pages import Pages
 
 # The queue is rebuilt when it has grown by this many entries since the last time, or by a quarter of all waits: most
 # of its entries no longer matter by then, and a rebuild looks at every wait.
@@ -19,7 +20,8 @@ _NEW_ENTRIES: Final = 1000
 class DueTimes:
     """An entry stays when its wait ends or gets another time. One that was taken in vain comes back by `rebuild`."""
 
-    def __init__(self, waits: Mapping[int, Wait], messages: Mapping[int, Message]) -> None:
+    def __init__(self, waits: Mapping[int, Wait], messages: Mapping[int, Message], pages: Pages) -> None:
+        self._pages = pages
         self._waits = waits
         self._messages = messages
         self._heap: list[tuple[int, int]] = []
@@ -28,10 +30,18 @@ class DueTimes:
     @property
     def first(self) -> int | None:
         """The earliest time."""
-        return self._heap[0][0] if self._heap else None
+        first = self._find_on_disk() or next(iter(self._heap), None)
+        return None if first is None else first[0]
 
-    def take(self, now: int) -> tuple[int, int] | None:
+    def _find_on_disk(self) -> tuple[int, int, int] | None:
+        """Return the earliest entry, if that is paged out."""
+        paged = self._pages.find_due() if self._pages.totals.pages else None
+        return paged if paged and (not self._heap or paged[:2] <= self._heap[0]) else None
+
+    def take(self, now: int, *, may_load: bool) -> tuple[int, int] | None:
         """Remove and return the earliest time and its key, if it has come."""
+        if may_load and (paged := self._find_on_disk()) and paged[0] <= now:
+            self._pages.take(paged[2])
         return heapq.heappop(self._heap) if self._heap and self._heap[0][0] <= now else None
 
     def schedule(self, wait: Wait, due: int) -> None:
@@ -48,6 +58,7 @@ class DueTimes:
 
     def bring_forward(self, milliseconds: int) -> None:
         """Make everything due this much earlier."""
+        self._pages.totals.shift += milliseconds
         for wait in self._waits.values():
             if wait.due:
                 wait.due = max(wait.due - milliseconds, 1)

@@ -37,7 +37,6 @@ from flowplane_engine.core.instances import (
 )
 from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import (
-    MAX_DUE_EVENTS,
     check_room,
     start_slice,
 )
@@ -53,7 +52,7 @@ from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, decode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Mapping, MutableSequence, Sequence
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
@@ -331,11 +330,11 @@ class Engine:
         self._tokens.terminate(instance)
         self._execution.run()
 
-    def cancel_instances(self, keys: list[int]) -> int:
+    def cancel_instances(self, keys: MutableSequence[int]) -> int:
         """Take some keys of top-level instances from a list, cancel those that run, and return how many they were."""
         count, may_go_on = 0, start_slice(self._tokens)
         while keys and may_go_on():
-            if (key := keys.pop()) in self.state.instances:
+            if self.state.find_instance(key := keys.pop()):
                 self.cancel_instance(key)
                 count += 1
         return count
@@ -362,8 +361,8 @@ class Engine:
         self._execution.run()
 
     def _find_process_instance(self, key: int) -> ElementInstance:
-        instance = self.state.instances.get(key)
-        if instance is None or key in self.state.processes or not instance.is_process_instance:
+        instance = self.state.find_instance(key)
+        if instance is None or not instance.is_process_instance:
             raise CommandRejected(
                 RejectionCode.NOT_FOUND, f"No running process instance has the key {key}: it may have ended."
             )
@@ -470,11 +469,11 @@ class Engine:
         self._execution.run()
         return instance_keys
 
-    def delete_messages(self, keys: list[int]) -> int:
+    def delete_messages(self, keys: MutableSequence[int]) -> int:
         """Take some keys from a list, delete those messages that are kept, and return how many they were."""
-        count = 0
-        while keys and count < MAX_DUE_EVENTS:
-            if (key := keys.pop()) in self.state.messages:
+        count, may_go_on = 0, start_slice(self._tokens)
+        while keys and may_go_on():
+            if self.state.find_message(key := keys.pop()):
                 self._tokens.emit(MessageExpired(key, is_deleted=True))
                 count += 1
         return count

@@ -14,7 +14,7 @@ from enum import IntEnum
 
 import msgspec
 
-from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
 
 
 class Step(IntEnum):
@@ -408,6 +408,20 @@ class LogPurged(Event, tag=42):
     """Data was erased, and is to leave the log. Without `padding`, every replica takes a snapshot."""
 
     padding: bytes
+
+
+class SignalPostponed(Event, tag=43):
+    """A signal has too many receivers on disk. It is still owed to the subscriptions with the keys in this range."""
+
+    signal: DeliverSignal
+    after: int
+    until: int
+
+
+class SignalContinued(Event, tag=44):
+    """The first postponed signal has reached the subscriptions up to this key."""
+
+    after: int
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

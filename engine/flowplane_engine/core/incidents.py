@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 def resolve_incident(tokens: Tokens, key: int) -> None:
     """End an incident, and queue what follows. Raises `CommandRejected`."""
-    incident = tokens.state.waits.get(key)
+    incident = tokens.state.find_wait(key)
     if not isinstance(incident, Incident):
         raise CommandRejected(RejectionCode.NOT_FOUND, f"No incident has the key {key}: it may be resolved.")
     tokens.emit(WaitEnded(key))

@@ -250,6 +250,14 @@ class ElementInstance:
         kept, self.kept = self.kept, NO_INSTANCES
         return sum(it.size + it.drop_kept() for it in kept.values())
 
+    def unlink(self) -> None:
+        """Forget all that is in it, so that no cycle keeps a tree in memory. The scopes around it stay known."""
+        self.first_child = self.last_child = self.previous_sibling = self.next_sibling = None
+        self.waits = ()
+        if self.rare_fields:
+            self.drop_kept()
+            self.child_index = None
+
     def forget_progress(self) -> None:
         """Drop what only an active instance needs."""
         self.position, self.entered_children = -1, 0
@@ -283,10 +291,11 @@ class _Wait:
 class Job(_Wait):
     """Work for a worker. `due` is its deadline while it is activated, and its retry time after a failure.
 
-    A blocked job has failed with no retries left, and waits until its incident is resolved.
+    A blocked job has failed with no retries left, and waits until its incident is resolved. Ready jobs are activated in
+    the order of their `turn`, in memory and on disk.
     """
 
-    __slots__ = ("is_active", "is_blocked", "own_headers", "retries", "type")
+    __slots__ = ("is_active", "is_blocked", "own_headers", "retries", "turn", "type")
 
     def __init__(self, key: int, owner: ElementInstance, type: str, retries: int, own_headers: bytes) -> None:  # noqa: A002
         super().__init__(key, owner)
@@ -294,6 +303,7 @@ class Job(_Wait):
         self.type = intern(type)
         self.retries = retries
         self.own_headers = own_headers
+        self.turn = key
         self.is_active = False
         self.is_blocked = False
 
@@ -449,6 +459,13 @@ class PostponedStep(_Wait):
 
 Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
 Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
+
+
+def element_of(owner: ElementInstance, index: int) -> Element:
+    """Return an element of an instance's process."""
+    element = owner.element.process.elements[index]
+    assert element is not None
+    return element
 
 
 def _copy(text: str) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import islice
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import EventType
@@ -39,7 +38,9 @@ class Jobs:
 
     def activate(self, type_: str, limit: int, timeout_ms: int, worker: str) -> list[Job]:
         """Activate up to `limit` jobs for a worker, oldest first."""
-        jobs = list(islice(self._state.ready_jobs.get(type_, {}).values(), limit))
+        if (queue := self._state.ready_jobs.get(type_)) is None:
+            return []
+        jobs = queue.list_first(self._state.pages.load_jobs(type_, limit) if queue.paged else limit)
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         return jobs
@@ -79,7 +80,7 @@ class Jobs:
 
     def release(self, key: int) -> None:
         """Release an activated job that was not delivered to its worker. Ignore any other job."""
-        job = self._state.waits.get(key)
+        job = self._state.find_wait(key)
         if isinstance(job, Job) and job.is_active:
             self._tokens.emit(JobReleased(key))
 
@@ -97,7 +98,7 @@ class Jobs:
         self._tokens.emit(JobRetriesUpdated(key, retries))
 
     def _find(self, key: int) -> Job:
-        job = self._state.waits.get(key)
+        job = self._state.find_wait(key)
         if not isinstance(job, Job):
             raise CommandRejected(
                 RejectionCode.NOT_FOUND, f"No job has the key {key}: it may be completed, or its instance has ended."

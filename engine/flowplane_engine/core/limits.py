@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, measure_growth, merge, split
 from flowplane_engine.core.events import IncidentReason
+from flowplane_engine.core.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue, Tokens
@@ -128,6 +129,10 @@ def start_slice(tokens: Tokens) -> Callable[[], bool]:
     """Return a function that tells whether a call may take on one more item."""
     last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
     last_effort = tokens.count_effort() + MAX_EFFORT
+    last_loaded = (pages := tokens.state.pages).loaded_bytes + MAX_LOADED_BYTES
     return lambda: (
-        len(tokens.events) <= last_event and tokens.written_bytes <= last_byte and tokens.count_effort() <= last_effort
+        len(tokens.events) <= last_event
+        and tokens.written_bytes <= last_byte
+        and tokens.count_effort() <= last_effort
+        and pages.loaded_bytes <= last_loaded
     )

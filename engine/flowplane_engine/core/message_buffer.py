@@ -10,6 +10,8 @@ from flowplane_engine.core.topics import FEW_ENTRIES, Topic, discard
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from flowplane_engine.core.snapshot_rows import MessageRow
+
 # The memory that a message and its index entries take, besides its texts.
 MESSAGE_BYTES: Final = 700
 
@@ -43,7 +45,12 @@ class Message:
     @property
     def size(self) -> int:
         """Roughly the bytes of memory that it takes."""
-        return MESSAGE_BYTES + len(self.variables) + len(self.name) + len(self.correlation_key) + len(self.message_id)
+        return measure_message(self)
+
+
+def measure_message(it: Message | MessageRow) -> int:
+    """See `Message.size`."""
+    return MESSAGE_BYTES + len(it.variables) + len(it.name) + len(it.correlation_key) + len(it.message_id)
 
 
 class MessageBuffer(dict[int, Message]):
@@ -51,7 +58,7 @@ class MessageBuffer(dict[int, Message]):
 
     Attributes:
         by_id: the last message with a name, a correlation key and a client's id.
-        unreceived_bytes, unreceived_by_name: the size of the messages that no process has got.
+        unreceived_bytes, unreceived_by_name: the size of the messages that no process has got, also on disk.
     """
 
     def __init__(self) -> None:
@@ -65,11 +72,16 @@ class MessageBuffer(dict[int, Message]):
         """Add the newest message."""
         topic = message.name, message.correlation_key
         self[message.key] = self.by_topic.setdefault(topic, {})[message.key] = message
-        if message.message_id:
+        if message.message_id and self.by_id.get((*topic, message.message_id), message).key <= message.key:
             self.by_id[*topic, message.message_id] = message
         for queue in self._queues.get(topic, {}).values():
             queue[message.key] = message
         self._count(message, 1)
+
+    def insert(self, message: Message) -> None:
+        """Add a message that may be older than others."""
+        self._queues.pop((message.name, message.correlation_key), None)
+        self.add(message)
 
     def remove(self, key: int) -> None:
         """Remove a message."""
@@ -106,15 +118,18 @@ class MessageBuffer(dict[int, Message]):
             return ()
         queue = self._queues.get(topic, {}).get(process_id)
         if queue is None:
-            queue = OrderedDict((key, it) for key, it in messages.items() if process_id not in it.received_by)
+            queue = OrderedDict((key, it) for key, it in sorted(messages.items()) if process_id not in it.received_by)
             if len(messages) > FEW_ENTRIES:
                 self._queues.setdefault(topic, {})[process_id] = queue
         return queue.values()
 
     def _count(self, message: Message, sign: int) -> None:
         if not message.received_by:
-            change = sign * message.size
-            self.unreceived_bytes += change
-            self.unreceived_by_name[message.name] += change
-            if not self.unreceived_by_name[message.name]:
-                self.unreceived_by_name.pop(message.name)
+            self.count_unreceived(message.name, sign * message.size)
+
+    def count_unreceived(self, name: str, change: int) -> None:
+        """Add bytes, or take them away."""
+        self.unreceived_bytes += change
+        self.unreceived_by_name[name] += change
+        if not self.unreceived_by_name[name]:
+            self.unreceived_by_name.pop(name)

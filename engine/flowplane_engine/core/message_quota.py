@@ -30,7 +30,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             room.check_growth(size if ends_wait else size + BYTES_OF_NEW_WORK)
         return
     room.check_new_work()
-    started = [it for it in state.message_starts.get(name, ()) if (it, correlation_key) not in state.locked_keys]
+    started = [it for it in state.message_starts.get(name, ()) if not state.find_holder(it, correlation_key)]
     tokens.budgets.check_start(*started)
     if not is_kept or started:
         return

@@ -64,6 +64,8 @@ class MessageBroker:
             CommandRejected: a message with this id is still kept, or there is no room for it or its variables.
         """
         state = self._state
+        if message_id:
+            state.pages.load_named("messages", name, correlation_key, message_id)
         earlier = state.messages.by_id.get((name, correlation_key, message_id))
         if earlier is not None and earlier.expires_at > state.now:
             raise CommandRejected(
@@ -71,6 +73,7 @@ class MessageBroker:
                 f"A message {name!r} with the id {message_id!r} and the same correlation key has been published "
                 "already and has not expired.",
             )
+        state.pages.load_subscribers((name, correlation_key))
         check_message(self._tokens, (name, correlation_key), variables, is_kept=ttl_ms > 0)
         # One instance of each process gets it.
         processes = {
@@ -95,6 +98,7 @@ class MessageBroker:
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
         state, topic = self._state, (name, correlation_key)
+        state.pages.load_subscribers(topic)
         waiting = set(state.message_subscriptions.by_process(topic))
         remote = {
             process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
@@ -112,7 +116,7 @@ class MessageBroker:
 
     def deliver(self, subscription_key: int, variables: bytes) -> list[int]:
         """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
-        subscription = self._state.waits.get(subscription_key)
+        subscription = self._state.find_wait(subscription_key)
         if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
             return []
         instance_key = subscription.owner.process_instance.key
@@ -177,7 +181,7 @@ class MessageBroker:
     def _start_instance(self, message: Message, start: Element) -> list[int]:
         """Start an instance, unless one started by the same correlation key is still running."""
         process = start.process
-        is_locked = (process.id, message.correlation_key) in self._state.locked_keys
+        is_locked = self._state.find_holder(process.id, message.correlation_key)
         if process.id in message.received_by or is_locked:
             return []
         self._mark_received(message, process.id)
@@ -210,12 +214,14 @@ class MessageBroker:
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
 
-    def _buffered(self, process_id: str, topic: Topic) -> Iterator[Message]:
+    def _buffered(self, process_id: str, topic: Topic, *, needs_all: bool = False) -> Iterator[Message]:
+        self._state.pages.load_messages(process_id, topic, needs_all=needs_all)
         return (it for it in self._state.messages.list_new_for(process_id, topic) if it.expires_at > self._state.now)
 
     def _buffered_for(self, subscription: MessageSubscription | Subscribe) -> Iterable[Message]:
         """Return the messages for a new subscription. One that takes a single message must not read further."""
-        messages = self._buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
+        topic = subscription.name, subscription.correlation_key
+        messages = self._buffered(subscription.process_id, topic, needs_all=not subscription.is_once)
         return messages if subscription.is_once else list(messages)
 
     # On the partition of the instance ---------------------------------------------------------------------------------
@@ -240,6 +246,7 @@ class MessageBroker:
 
     def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
         """Remove the subscription of an instance on another partition, if it is still here."""
+        self._state.pages.load_remote((name, correlation_key))
         if key in self._state.remote_subscriptions.get((name, correlation_key), ()):
             self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
 
@@ -269,7 +276,8 @@ class MessageBroker:
         """Offer a returned message to the other instances of its process."""
         # A subscription that had no room subscribes again when its incident is resolved.
         self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
-        message = self._state.messages.get(delivery.message_key)
+        self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
+        message = self._state.find_message(delivery.message_key)
         if message is None:
             message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, 0, "")
             message.traceparent = delivery.traceparent

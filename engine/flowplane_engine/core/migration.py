@@ -47,7 +47,7 @@ class Migrator:
 
     def migrate(self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]) -> None:
         """Migrate to another version, preserving jobs, incidents, timers and subscriptions."""
-        holder = self._state.locked_keys.get((process.id, process_instance.correlation_key))
+        holder = self._state.find_holder(process.id, process_instance.correlation_key)
         if holder not in (None, process_instance.key):
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,

@@ -185,8 +185,8 @@ class Modifier:
 
 def find_element_instance(state: State, key: int) -> ElementInstance:
     """Return an active element instance. Raises `CommandRejected`."""
-    instance = state.instances.get(key)
-    if instance is None or key in state.processes:
+    instance = state.find_instance(key)
+    if instance is None:
         reason = f"No active element instance has the key {key}: it may have ended."
         raise CommandRejected(RejectionCode.NOT_FOUND, reason)
     return instance

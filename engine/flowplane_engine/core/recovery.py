@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import asdict
+
+from flowplane_engine.core.instances import MessageSubscription
+from flowplane_engine.core.listings import list_waits
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.requests import AddProcess, Subscribe
 
@@ -22,8 +26,7 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
     if sender.partition == FIRST_PARTITION:
         yield sender.controls
         yield from sender.resources.by_key.values()
-        for it in sender.processes.values():
-            yield AddProcess(it.key, it.version, it.id, it.resource_name, it.xml, it.element_ids, it.start_messages)
-    for (name, correlation_key), waits in sender.message_subscriptions.items():
-        if sender.find_remote_home(correlation_key) == receiver:
-            yield from (Subscribe(it.key, name, correlation_key, it.process_id, it.is_once) for it in waits.values())
+        yield from (AddProcess(**asdict(sender.processes.read_row(key))) for key in sender.processes)
+    for it in list_waits(sender):
+        if isinstance(it, MessageSubscription) and sender.find_remote_home(it.correlation_key) == receiver:
+            yield Subscribe(it.key, it.name, it.correlation_key, it.process_id, it.is_once)

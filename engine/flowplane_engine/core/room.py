@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.core.formats import LATEST_FORMAT
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ class Room:
         refusal: during a shortage, why new work is rejected.
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
         list_others: returns this node's replicas of the other partitions.
+        find_common_format: returns the highest data format that all running nodes read.
     """
 
     memory_bytes: int = 0
@@ -48,6 +50,7 @@ class Room:
     refusal: str = ""
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple
+    find_common_format: Callable[[], int] = field(default_factory=lambda: lambda: LATEST_FORMAT)
 
     @property
     def default_limits(self) -> Limits:

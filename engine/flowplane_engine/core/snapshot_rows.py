@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import astuple
 
 from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.events import IncidentReason, Step
+from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 
 if TYPE_CHECKING:
@@ -139,6 +139,7 @@ class ConditionSubscriptionRow(_Row, tag_field="kind", tag=7):
 
 
 SubscriptionRow: TypeAlias = TimerRow | MessageSubscriptionRow | SignalSubscriptionRow | ConditionSubscriptionRow
+TimedRow: TypeAlias = JobRow | TimerRow | PostponedStepRow | ConditionSubscriptionRow
 WaitRow: TypeAlias = JobRow | SubscriptionRow | IncidentRow | PostponedStepRow
 
 
@@ -180,6 +181,7 @@ class Tables(_Row):
     format: int = 1
     resources: list[AddResource] = []
     controls: Controls = msgspec.field(default_factory=Controls)
+    signals: list[SignalPostponed] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -2,14 +2,17 @@
 
 Everything that is active is an element instance in one tree, whose roots are process instances. What an instance waits
 for is attached to it: jobs, timers, subscriptions, incidents. The other tables are indexes, made from these.
+They lack what is paged out: see `core.pages`.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.documents import NO_VARIABLES
@@ -17,17 +20,22 @@ from flowplane_engine.core.instances import (
     ELEMENT_BYTES,
     ElementInstance,
     LoopProgress,
+    Wait,
+    element_of,
 )
 from flowplane_engine.core.message_buffer import Message
 from flowplane_engine.core.open_documents import OpenDocuments
 from flowplane_engine.core.outbox import Outbox
+from flowplane_engine.core.pages import Pages
 from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
+from flowplane_engine.core.process_versions import ProcessVersions
 from flowplane_engine.core.resources import Resources
+from flowplane_engine.core.snapshot_rows import ProcessRow
 from flowplane_engine.core.topics import Subscriptions
-from flowplane_engine.core.wait_tables import WaitTables, element_of
+from flowplane_engine.core.wait_tables import WaitTables
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.requests import Subscribe
@@ -36,13 +44,18 @@ HOUR_MS = 3_600_000
 # A little over a year. Billing reads the counts much sooner.
 HOURS_KEPT = 10_000
 _EMPTY_ELEMENT_BYTES = ELEMENT_BYTES + len(NO_VARIABLES)
+# The field with which an event names what it changes.
+_TARGETS = {
+    kind: next((name for name in ("parent_key", "owner_key", "key") if name in kind.__struct_fields__), "")
+    for kind in e.EVENTS
+}
 
 
 class State(WaitTables):
     """All tables of one partition."""
 
     def __init__(self, partition: int = 1, partitions: int = 1) -> None:
-        super().__init__(partition << PARTITION_SHIFT)
+        super().__init__(partition << PARTITION_SHIFT, Pages(self))
         self.partition = partition
         self.partitions = partitions
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
@@ -52,7 +65,7 @@ class State(WaitTables):
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
         self.resources = Resources()
-        self.processes: dict[int, Process] = {}
+        self.processes = ProcessVersions()
         self.latest: dict[str, Process] = {}
         self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
@@ -62,8 +75,8 @@ class State(WaitTables):
         self.received = dict.fromkeys(self.outboxes, 0)
         # Instances on other partitions that wait for messages of this one, by name and correlation key.
         self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
+        self.signals: deque[e.SignalPostponed] = deque()
 
-        self.versions: dict[tuple[str, int], Process] = {}
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
@@ -71,7 +84,9 @@ class State(WaitTables):
         self.appliers = self._find_appliers()
 
     def apply(self, event: e.Event) -> None:
-        """Apply an event to the state."""
+        """Apply an event from the log."""
+        if self.pages.totals.pages:
+            self.pages.load(getattr(event, _TARGETS[type(event)], 0))
         self.appliers[type(event)](event)
 
     def next_key(self) -> int:
@@ -80,7 +95,28 @@ class State(WaitTables):
 
     def count_elements(self) -> int:
         """Count the active element instances."""
-        return len(self.instances)
+        return len(self.instances) + self.pages.count("elements").get((), 0)
+
+    def find_instance(self, key: int) -> ElementInstance | None:
+        """Return an active element instance, which is loaded if need be. A definition is none."""
+        self.pages.load(key)
+        return None if key in self.processes else self.instances.get(key)
+
+    def find_wait(self, key: int) -> Wait | None:
+        """Return a wait, which is loaded if need be."""
+        if key not in self.waits:
+            self.pages.load(key)
+        return self.waits.get(key)
+
+    def find_message(self, key: int) -> Message | None:
+        """Return a message that is kept, which is loaded if need be."""
+        self.pages.load(key)
+        return self.messages.get(key)
+
+    def find_holder(self, process_id: str, correlation_key: str) -> int | None:
+        """Return the key of the running instance that a message with this correlation key has started."""
+        on_disk = (key for _, key, _ in self.pages.list_entries("locks", process_id, correlation_key))
+        return self.locked_keys.get((process_id, correlation_key)) or next(on_disk, None) if correlation_key else None
 
     def find_remote_home(self, correlation_key: str) -> int:
         """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
@@ -111,13 +147,15 @@ class State(WaitTables):
             e.RequestSent: self._send_request,
             e.RequestReceived: self._receive_request,
             e.RequestsDelivered: self._drop_requests,
-            e.RemoteSubscribed: lambda event: self.remote_subscriptions.add(event.subscription),
+            e.RemoteSubscribed: self._add_remote_subscription,
             e.RemoteUnsubscribed: self._remove_remote_subscription,
             e.MessageReturned: lambda event: self.messages.mark_returned(event.key, event.process_id),
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
             e.ControlsChanged: self._change_controls,
             e.LogPurged: self._purge_log,
+            e.SignalPostponed: self.signals.append,
+            e.SignalContinued: self._continue_signal,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
@@ -125,8 +163,8 @@ class State(WaitTables):
     def _deploy_process(self, event: e.ProcessDeployed) -> None:
         if partition_of_key(event.key) == self.partition:
             self.last_key = event.key
-        process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
-        self.add_process(process, event.resource_name, event.start_messages)
+        self.processes.add(ProcessRow(*(getattr(event, name) for name in ProcessRow.__struct_fields__)))
+        self.make_latest(self.processes[event.key])
 
     def _raise_format(self, event: e.FormatRaised) -> None:
         self.format = event.format
@@ -139,16 +177,17 @@ class State(WaitTables):
             self.last_key = event.resource.key
         self.resources.add(event.resource)
 
-    def add_process(self, process: Process, resource_name: str, start_messages: dict[str, int]) -> None:
-        """Add a process version, which is the latest one."""
-        process.resource_name, process.start_messages = resource_name, start_messages
+    def make_latest(self, process: Process) -> None:
+        """Let a version take the place of the latest one."""
         if (previous := self.latest.get(process.id)) is not None:
             for name in previous.start_messages:
                 del self.message_starts[name][process.id]
-        self.processes[process.key] = self.latest[process.id] = self.versions[process.id, process.version] = process
+            if not self.instances[previous.key].waits:
+                del self.instances[previous.key]
+        self.latest[process.id] = process
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
-        for name, index in start_messages.items():
+        for name, index in process.start_messages.items():
             self.message_starts.setdefault(name, {})[process.id] = element_of(definition, index)
 
     def _start_instance(self, event: e.InstanceStarted) -> None:
@@ -269,6 +308,10 @@ class State(WaitTables):
         self.messages.add(message)
         self.due.add(event.expires_at, event.key)
 
+    def _continue_signal(self, event: e.SignalContinued) -> None:
+        if event.after < (first := self.signals.popleft()).until:
+            self.signals.appendleft(replace(first, after=event.after))
+
     # Other partitions -------------------------------------------------------------------------------------------------
 
     def _send_request(self, event: e.RequestSent) -> None:
@@ -281,15 +324,35 @@ class State(WaitTables):
     def _drop_requests(self, event: e.RequestsDelivered) -> None:
         self.outboxes[event.receiver].drop_through(event.number)
 
+    def _add_remote_subscription(self, event: e.RemoteSubscribed) -> None:
+        self.pages.load_remote((event.subscription.name, event.subscription.correlation_key))
+        self.remote_subscriptions.add(event.subscription)
+
     def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
+        self.pages.load_remote((event.name, event.correlation_key))
         self.remote_subscriptions.remove((event.name, event.correlation_key), event.key)
 
     # Loading ----------------------------------------------------------------------------------------------------------
 
-    def restore_indexes(self) -> None:
-        """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
-        self._index_waits()
-        for instance in self.instances.values():
-            if instance.correlation_key:
-                self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
-        self.due.rebuild()
+    def lock_key(self, instance: ElementInstance) -> None:
+        """Index an instance from a snapshot or a page."""
+        if instance.rare_fields and instance.correlation_key:
+            self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
+
+    def restore_message(self, message: Message) -> None:
+        """Add a message from a snapshot or a page."""
+        self.messages.insert(message)
+        self.due.add(message.expires_at, message.key)
+
+    def drop_tree(self, instances: Iterable[ElementInstance]) -> None:
+        """Take the instances of a tree out of memory."""
+        for instance in instances:
+            del self.instances[instance.key]
+            for wait in instance.waits:
+                del self.waits[wait.key]
+                self._remove_from_index(wait)
+            if not isinstance(instance.document, bytes):
+                self.documents.close(instance)
+            if instance.rare_fields and instance.correlation_key:
+                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            instance.unlink()

@@ -31,9 +31,11 @@ _Entries = TypeVar("_Entries", bound=dict[int, Any])
 
 
 class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
-    """The subscriptions of each topic, by their keys. Only `add` and `remove` change them."""
+    """The subscriptions of each topic, by their keys. Only its own methods change them."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_by_key: bool = False) -> None:
+        """`is_by_key`: all keys are of one partition, so they tell which subscription is older."""
+        self._is_by_key = is_by_key
         self._queues: dict[Topic, dict[str, OrderedDict[int, _S]]] = {}
 
     def add(self, subscription: _S) -> None:
@@ -42,6 +44,11 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
         self.setdefault(topic, {})[subscription.key] = subscription
         if (queues := self._queues.get(topic)) is not None:
             queues.setdefault(subscription.process_id, OrderedDict())[subscription.key] = subscription
+
+    def insert(self, subscription: _S) -> None:
+        """Add a subscription that may be older than others."""
+        self._queues.pop((subscription.name, subscription.correlation_key), None)
+        self.add(subscription)
 
     def remove(self, topic: Topic, key: int) -> None:
         """Remove a subscription if it is there."""
@@ -58,8 +65,8 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
         queues = self._queues.get(topic)
         if queues is None:
             queues, subscriptions = {}, self.get(topic, {})
-            for subscription in subscriptions.values():
-                queues.setdefault(subscription.process_id, OrderedDict())[subscription.key] = subscription
+            for key in sorted(subscriptions) if self._is_by_key else subscriptions:
+                queues.setdefault(subscriptions[key].process_id, OrderedDict())[key] = subscriptions[key]
             if len(subscriptions) > FEW_ENTRIES:
                 self._queues[topic] = queues
         return dict(sorted(queues.items(), key=lambda item: next(iter(item[1]))))

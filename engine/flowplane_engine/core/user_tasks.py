@@ -35,6 +35,7 @@ def prepare_headers(document: bytes, now: int) -> bytes:
 
 def find_user_task(state: State, key: int) -> Job:
     """Return an open user task. Raises `CommandRejected`."""
+    state.pages.load(key)
     task = state.user_tasks.get(key)
     if task is None:
         reason = f"No open user task has the key {key}: it may be completed, or its instance has ended."

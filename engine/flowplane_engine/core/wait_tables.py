@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
@@ -19,7 +18,9 @@ from flowplane_engine.core.instances import (
     SignalSubscription,
     Timer,
     Wait,
+    element_of,
 )
+from flowplane_engine.core.job_queue import JobQueue
 from flowplane_engine.core.message_buffer import MessageBuffer
 from flowplane_engine.core.requests import Controls
 from flowplane_engine.core.topics import Subscriptions, discard
@@ -27,26 +28,28 @@ from flowplane_engine.core.topics import Subscriptions, discard
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from flowplane_engine.bpmn.graph import Condition, Element
+    from flowplane_engine.bpmn.graph import Condition
+    from flowplane_engine.core.pages import Pages
 
 
 class WaitTables:
     """Waits and their indexes. `State` inherits them, so that each step reaches them without a further lookup."""
 
-    def __init__(self, last_key: int) -> None:
+    def __init__(self, last_key: int, pages: Pages) -> None:
+        self.pages = pages
         self.last_key = last_key
         self.controls = Controls()
         self.instances: dict[int, ElementInstance] = {}
         self.waits: dict[int, Wait] = {}
         self.messages = MessageBuffer()
-        # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
-        self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
+        self.last_turn = 0
+        self.ready_jobs: dict[str, JobQueue] = {}
         self.user_tasks: dict[int, Job] = {}
-        self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions()
+        self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions(is_by_key=True)
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
         # By each scope whose variables they see, so that a write need not search the instances in its scope.
         self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
-        self.due = DueTimes(self.waits, self.messages)
+        self.due = DueTimes(self.waits, self.messages, pages)
         # The ids of the paused processes, and the keys of the instance trees that an incident stops.
         self.paused: frozenset[str] = frozenset()
         self.stopped: set[int] = set()
@@ -149,11 +152,31 @@ class WaitTables:
         return job
 
     def _offer_job(self, job: Job) -> None:
+        # A snapshot has no turns, and its jobs get their keys instead.
+        job.turn = self.last_turn = job.key if job.key > self.last_turn else self.last_turn + 1
         if not self.is_held(job.owner):
-            self.ready_jobs.setdefault(job.type, OrderedDict())[job.key] = job
+            self._find_queue(job.type)[job.key] = job
+
+    def _offer_again(self, job: Job) -> None:
+        if not self.is_held(job.owner):
+            self._find_queue(job.type).insert(job)
+
+    def _find_queue(self, job_type: str) -> JobQueue:
+        if (queue := self.ready_jobs.get(job_type)) is None:
+            queue = self.ready_jobs[job_type] = JobQueue()
+        return queue
 
     def _hide_job(self, job: Job) -> None:
-        discard(self.ready_jobs, job.type, job.key)
+        queue = self.ready_jobs.get(job.type)
+        if queue and queue.pop(job.key, None) and not queue and not queue.paged:
+            del self.ready_jobs[job.type]
+
+    def set_paged_jobs(self, job_type: str, count: int) -> None:
+        """Note how many ready jobs of a type are on disk."""
+        queue = self._find_queue(job_type)
+        queue.paged = count
+        if not count and not queue:
+            del self.ready_jobs[job_type]
 
     def _start_timer(self, event: e.TimerStarted) -> None:
         owner = self.instances[event.owner_key]
@@ -205,20 +228,25 @@ class WaitTables:
         self.add_wait(step)
         self.due.schedule(step, event.due)
 
-    def _index_waits(self) -> None:
-        for wait in self.waits.values():
-            match wait:
-                case Job():
-                    if wait.is_ready:
-                        self._offer_job(wait)
-                    if wait.type == NATIVE_USER_TASK_TYPE:
-                        self.user_tasks[wait.key] = wait
-                case MessageSubscription():
-                    self.message_subscriptions.add(wait)
-                case SignalSubscription():
-                    self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
-                case ConditionSubscription():
-                    self._index_condition(wait)
+    def restore_wait(self, wait: Wait, turn: int | None = None) -> None:
+        """Add a wait from a snapshot or a page."""
+        last_key = self.last_key
+        self.add_wait(wait)
+        self.last_key = last_key
+        self.due.schedule(wait, wait.due)
+        match wait:
+            case Job():
+                wait.turn = turn or wait.key
+                if wait.is_ready:
+                    self._offer_again(wait)
+                if wait.type == NATIVE_USER_TASK_TYPE:
+                    self.user_tasks[wait.key] = wait
+            case MessageSubscription():
+                self.message_subscriptions.insert(wait)
+            case SignalSubscription():
+                self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
+            case ConditionSubscription():
+                self._index_condition(wait)
 
     # What stands still ------------------------------------------------------------------------------------------------
 
@@ -233,6 +261,7 @@ class WaitTables:
     def _change_controls(self, event: e.ControlsChanged) -> None:
         ids = self.paused.symmetric_difference(event.controls.paused)
         self.controls, self.paused = event.controls, frozenset(event.controls.paused)
+        self.pages.count_jobs()
         self._update_holds(
             it for it in self.instances.values() if it.element.process.id in ids or it.root.element.id in ids
         )
@@ -242,13 +271,6 @@ class WaitTables:
             is_held = self.is_held(instance)
             for wait in instance.waits:
                 if isinstance(wait, Job) and wait.is_ready:
-                    (self._hide_job if is_held else self._offer_job)(wait)
+                    (self._hide_job if is_held else self._offer_again)(wait)
                 elif not is_held:
                     self.due.schedule(wait, wait.due)
-
-
-def element_of(owner: ElementInstance, index: int) -> Element:
-    """Return an element of an instance's process."""
-    element = owner.element.process.elements[index]
-    assert element is not None
-    return element

@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+from array import array
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.listings import list_instance_keys, list_message_keys
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import Limits
 from flowplane_engine.gateway.own_protocol import Done, NewLimits, Removed
 from flowplane_engine.log.stream import PADDING_BYTES, PADDING_RECORDS
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.snapshot_rows import MessageRow
+    from flowplane_engine.core.state import State
     from flowplane_engine.gateway.own_protocol import PartitionPurge, ProcessPause, Removal
     from flowplane_engine.node.partition import Partition
 
@@ -29,7 +37,7 @@ class ControlCalls:
         await partition.submit(
             partition.engine.pause_process,
             request.process_id,
-            partition.find_common_format(),
+            partition.room.find_common_format(),
             is_paused=request.is_paused,
         )
         return Done()
@@ -38,7 +46,7 @@ class ControlCalls:
         """Change some limits, and return what is set for each."""
         partition = self._partition
         engine = partition.engine
-        await partition.submit(engine.set_limits, request.limits, partition.find_common_format())
+        await partition.submit(engine.set_limits, request.limits, partition.room.find_common_format())
         return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
 
     async def cancel_instances(self, request: Removal) -> Removed:
@@ -48,9 +56,8 @@ class ControlCalls:
         state = partition.engine.state
         if request.name not in state.latest:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process with the id {request.name!r} is deployed.")
-        roots = (it for it in state.instances.values() if it.top is None and it.element.id == request.name)
         last_key = request.last_key or state.last_key
-        keys = [it.key for it in roots if it.key <= last_key and it.key not in state.processes]
+        keys = await _collect(partial(list_instance_keys, state, request.name), last_key)
         removed = Removed(len(keys) if request.is_dry_run else 0, list(map(str, keys[:MAX_SAMPLES])), last_key)
         # The newest go first and at once, before a process that starts itself has a successor.
         while keys and not request.is_dry_run:
@@ -65,22 +72,33 @@ class ControlCalls:
             await partition.submit(partition.engine.delete_messages, keys)
         if not request.messages:
             for size in [*[PADDING_BYTES] * (PADDING_RECORDS if request.pads else 0), 0]:
-                await partition.submit(partition.engine.purge_log, bytes(size), partition.find_common_format())
+                await partition.submit(partition.engine.purge_log, bytes(size), partition.room.find_common_format())
         return Done()
 
     async def delete_messages(self, request: Removal) -> Removed:
         """Delete the messages that are kept now."""
         partition = self._partition
         partition.check_leading()
-        messages, last_key = partition.engine.state.messages, request.last_key or partition.engine.state.last_key
-        keys = [
-            it.key
-            for it in messages.values()
-            if it.name == request.name and it.key <= last_key and request.correlation_key in (None, it.correlation_key)
-        ]
-        samples = [messages[key].correlation_key[:_MAX_SAMPLE_LENGTH] for key in keys[:MAX_SAMPLES]]
+        state = partition.engine.state
+        last_key = request.last_key or state.last_key
+        keys = await _collect(partial(list_message_keys, state, request.name, request.correlation_key), last_key)
+        first = [state.messages.get(key) or _read_paged(state, key) for key in keys[:MAX_SAMPLES]]
+        samples = [it.correlation_key[:_MAX_SAMPLE_LENGTH] for it in first if it]
         removed = Removed(len(keys) if request.is_dry_run else 0, samples, last_key)
         while keys and not request.is_dry_run:
             removed.count += await partition.submit(partition.engine.delete_messages, keys)
         await partition.wait_for_disk()
         return removed
+
+
+async def _collect(list_next: Callable[[int, int], list[int]], last_key: int) -> array[int]:
+    """Return all keys. Other commands run meanwhile only if there are many on disk."""
+    keys = array("q", list_next(0, last_key))
+    while keys and (portion := list_next(keys[-1], last_key)):
+        keys.extend(portion)
+        await asyncio.sleep(0)
+    return keys
+
+
+def _read_paged(state: State, key: int) -> MessageRow | None:
+    return state.pages.read(key).messages[0] if state.pages.find_page(key) else None

@@ -46,7 +46,7 @@ class DeploymentCalls:
             if name.lower().endswith(".rpa"):
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
         partition = self._partition
-        return await partition.submit(partition.engine.deploy, files, partition.find_common_format())
+        return await partition.submit(partition.engine.deploy, files, partition.room.find_common_format())
 
 
 def _key_of(deployed: Sequence[Deployed]) -> int:

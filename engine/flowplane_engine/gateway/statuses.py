@@ -5,8 +5,9 @@ from __future__ import annotations
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
+from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
+from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ REJECTION_STATUSES = {
     RejectionCode.ALREADY_EXISTS: RpcStatus.ALREADY_EXISTS,
     RejectionCode.NO_ROOM: RpcStatus.RESOURCE_EXHAUSTED,
 }
-NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed)
+NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed, PagesFailed)
 
 
 def with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
@@ -60,6 +61,8 @@ def to_rpc_error(error: Exception) -> RpcError:
             return RpcError(REJECTION_STATUSES[error.code], error.message)
         case Unavailable():
             return RpcError(RpcStatus.UNAVAILABLE, error.reason)
+        case PagesFailed():
+            return to_rpc_error(StateUnreadable())
         case Overloaded():
             return RpcError(RpcStatus.RESOURCE_EXHAUSTED, error.reason)
         case _:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
+from flowplane_engine.core.listings import list_user_tasks
 from flowplane_engine.core.user_tasks import find_user_task
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.definitions import describe_form
@@ -58,8 +59,7 @@ class UserTaskCalls:
     async def search(self, request: PartitionSearch) -> Matches:
         """Search the open tasks. One that begins or changes meanwhile may be missed."""
         async with self._searching, self._partition.reading() as state:
-            jobs = list(state.user_tasks.values())
-            rows = (UserTaskRow(job, state.resources) for job in jobs if job.key in state.user_tasks)
+            rows = (UserTaskRow(job, state.resources) for job in list_user_tasks(state))
             return await _find_matches(rows, request.search, TASK_FILTERS)
 
     async def search_variables(self, request: VariableSearch) -> Matches:
@@ -75,7 +75,7 @@ class UserTaskCalls:
             partition.engine.change_user_task,
             request.key,
             request.changes,
-            partition.find_common_format(),
+            partition.room.find_common_format(),
             only_if_unassigned=request.only_if_unassigned,
         )
         return Done()

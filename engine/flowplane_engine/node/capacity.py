@@ -109,6 +109,11 @@ class Capacity:
         self._fork = BackgroundWork(work) if used + self._fork_bytes <= self._own_bytes else None
         return self._fork
 
+    def spawn(self, command: list[str]) -> BackgroundWork:
+        """Like `fork`, for a program that needs little memory, whatever the size of the state."""
+        self._fork, self._fork_bytes = BackgroundWork(lambda: os.execv(command[0], command)), 0  # noqa: S606
+        return self._fork
+
     def note_growth(self, size: int) -> None:
         """Count bytes that the state has got. A model can add a hundred megabytes between two timed checks."""
         self._unchecked_bytes += size
@@ -120,7 +125,7 @@ class Capacity:
             return_free_memory()
             used = self.memory_bytes
         # On a busy machine, a fork lasts long enough for the node to grow into its room.
-        if self._fork is not None and used + self._fork_bytes > self._own_bytes:
+        if self._fork is not None and self._fork_bytes and used + self._fork_bytes > self._own_bytes:
             self._fork.cancel()
         self.is_tight = used >= self._tight_bytes
         if self.disk.is_full:

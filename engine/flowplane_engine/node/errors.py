@@ -28,3 +28,10 @@ class CommandFailed(Exception):
 
     def __init__(self) -> None:
         super().__init__("The engine failed unexpectedly. Nothing has changed. The node's log has details.")
+
+
+class StateUnreadable(CommandFailed, Unavailable):
+    """The page file has failed, not the command."""
+
+    def __init__(self) -> None:
+        Unavailable.__init__(self, "The node is loading its data again, and nothing was done. Try again soon.")

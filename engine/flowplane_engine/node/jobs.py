@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
+from math import inf
 from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine
@@ -99,7 +100,8 @@ class JobDispatcher:
 
     def find_waited_seconds(self, job_type: str) -> float:
         """Return the age of the first job of a type that has ready ones."""
-        return self.ages.find_age(next(iter(self._host.engine.state.ready_jobs[job_type])))
+        queue = self._host.engine.state.ready_jobs[job_type]
+        return inf if queue.paged else self.ages.find_age(next(iter(queue)))
 
     def hand_out(self) -> None:
         """Activate jobs for waiting workers. Their events are part of the open batch."""
@@ -111,7 +113,7 @@ class JobDispatcher:
                     if job_type not in ready:
                         break
                     room = waiter.find_room(self.find_waited_seconds(job_type) if waiter.pace else 0)
-                    share = -(-len(ready[job_type]) // (len(line) - place))
+                    share = -(-ready[job_type].total // (len(line) - place))
                     self._hand_out_to(waiter, min(room, share) if waiter.is_stream else room, waiters)
 
     def take_activations(self) -> list[JobActivation]:

@@ -16,14 +16,14 @@ from typing import Any, Protocol, TypeAlias, TypeVar
 
 from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance, ReceiptFailed
 from flowplane_engine.core.events import Event
+from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import Room
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
-from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
+from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
 from flowplane_engine.node.jobs import JobActivation, JobDispatcher
-from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.redaction import describe_failure
 
 T = TypeVar("T")
@@ -139,14 +139,12 @@ class Partition:
 
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
-        find_common_format: returns the highest data format that all running nodes read.
         tracer: None while the cluster exports no traces.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
         """`is_replicated`: another node may have taken over, which this one learns only by an append."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
-        self.find_common_format: Callable[[], int] = lambda: FORMAT
         self.tracer: Tracer | None = None
         self._is_replicated = is_replicated
         self.engine = Engine()
@@ -226,6 +224,9 @@ class Partition:
         except CommandRejected:
             await self.wait_for_disk()
             raise
+        except PagesFailed:
+            self._wake.set()
+            raise
         if self.engine is not engine:
             raise Unavailable("The node has read its log again meanwhile. Try again.")
         await self.wait_for_disk()
@@ -292,10 +293,11 @@ class Partition:
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
             self.counts.failures += 1
-            self._failure = MemoryInvalid(complete_events, _detach(error))
+            is_unreadable = isinstance(error.__cause__ or error, PagesFailed)
+            self._failure = MemoryInvalid(complete_events, None if is_unreadable else _detach(error))
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
-            raise CommandFailed from None
+            raise StateUnreadable if is_unreadable else CommandFailed from None
         finally:
             self._capacity.note_growth(engine.written_bytes - written_bytes)
 

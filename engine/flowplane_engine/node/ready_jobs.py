@@ -144,7 +144,7 @@ class ReadyJobs:
         is_served = _digest(job_type) in self.served_at_leaders.get(replica.id, ())
         if is_served and replica.partition.jobs.find_waited_seconds(job_type) < _HEAD_START_SECONDS:
             return 0
-        return len(replica.state.ready_jobs[job_type]) - self._asked[job_type, replica.id]
+        return replica.state.ready_jobs[job_type].total - self._asked[job_type, replica.id]
 
     async def _fetch(self, waiter: Waiter, partition: int, count: int) -> None:
         """The answer must be read even if the worker leaves, or its jobs would stay locked."""

@@ -15,6 +15,7 @@ from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage, return_free_memory
 from flowplane_engine.node.partition import MemoryInvalid, Partition
 from flowplane_engine.node.snapshotting import Snapshotting
+from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.replay import Replay
 
@@ -45,8 +46,11 @@ class Replica:
         self.log = log
         self.partition = Partition(clock, capacity, is_replicated=folder.layout.is_cluster)
         self.snapshots = folder.snapshots_of(self.id)
+        self.paging = Paging(self.snapshots, self.id, folder.layout.partitions, capacity.memory_limit_bytes)
         # In a cluster the log must stay until the other nodes have snapshots too.
-        self.snapshotting = Snapshotting(self.snapshots, log, capacity, truncates=not folder.layout.is_cluster)
+        self.snapshotting = Snapshotting(
+            self.snapshots, self.paging, log, capacity, truncates=not folder.layout.is_cluster
+        )
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.listeners: list[Callable[[Replica], None]] = []
@@ -67,11 +71,8 @@ class Replica:
 
     def forget(self) -> None:
         """Drop the state. Loading it again would otherwise take twice the memory."""
+        self.paging.close()
         self.partition.engine = Engine(State(self.id, self._layout.partitions))
-
-    def start_replay(self) -> Replay:
-        """Load the newest snapshot."""
-        return Replay(self.snapshots.load_newest(), self.id, self._layout.partitions)
 
     def adopt(self, replay: Replay) -> None:
         """Use the state that a replay has read so far."""
@@ -102,6 +103,7 @@ class Replica:
         position, is_valid = self.log.last_position + len(records), self.partition.is_leading
         counts = self._count_requests() if is_valid else (self.sent, self.received)
         if is_valid:
+            self.paging.make_room(sum(map(len, records)))
             self._take_snapshot_if_due(position)
         try:
             for record in records:
@@ -118,6 +120,7 @@ class Replica:
         shortage = self._capacity.shortage
         if shortage is not Shortage.DISK_FULL:
             self.snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
+            self.paging.confirm(self.log.last_position)
             # Another snapshot is in the way, and an idle partition has no next batch.
             if self.state.wants_snapshot:
                 if self._snapshot_retry is not None:
@@ -131,6 +134,7 @@ class Replica:
     def _announce(self, sent: dict[int, int], received: dict[int, int]) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
         self._last_record.advance(self.log.last_position, self.log.last_checksum)
+        self.paging.confirm(self.log.last_position)
         self._notify(sent, received)
 
     def _notify(self, sent: dict[int, int], received: dict[int, int]) -> None:

@@ -7,6 +7,7 @@ import errno
 import logging
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.log.private import PrivateLogs
@@ -98,9 +99,11 @@ class SingleNode(Node):
             logger.error("log_has_another_writer")
         except (LogUnavailable, OSError) as error:
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            before, self._problem = self._problem, Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
-            if self._problem is not before:
-                logger.error("node_blocked problem=%s reason=%s", self._problem.code, error)
+            problem = Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
+            # A damaged page file is only made again.
+            if problem is not self._problem and (is_full or not isinstance(error, PagesFailed)):
+                self._problem = problem
+                logger.error("node_blocked problem=%s reason=%s", problem.code, error)
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _load(self) -> None:
@@ -108,7 +111,7 @@ class SingleNode(Node):
             replica.forget()
         with loading():
             await self._logs.open()
-            replays = [replica.start_replay() for replica in self.replicas.values()]
+            replays = [replica.paging.start_replay() for replica in self.replicas.values()]
             for replica, replay in zip(self.replicas.values(), replays, strict=True):
                 await replay.read(replica.log)
         self._logs.confirm_intact()

@@ -1,4 +1,4 @@
-"""Schedules snapshots, writes them in the background, and then truncates the log."""
+"""Schedules checkpoints and snapshots, writes the latter in the background, and then truncates the log."""
 
 from __future__ import annotations
 
@@ -9,13 +9,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.node.background import BackgroundWork
+from flowplane_engine.support.children import python_command
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.log.stream import Log
-    from flowplane_engine.node.background import BackgroundWork
     from flowplane_engine.node.capacity import Capacity
+    from flowplane_engine.storage.paging import Paging
     from flowplane_engine.storage.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
@@ -45,13 +47,18 @@ class Snapshotting:
         viewed_position: the last record that this node's view has stored; None without a view.
     """
 
-    def __init__(self, snapshots: SnapshotFolder, log: Log, capacity: Capacity, *, truncates: bool) -> None:
+    def __init__(
+        self, snapshots: SnapshotFolder, paging: Paging, log: Log, capacity: Capacity, *, truncates: bool
+    ) -> None:
         """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
         self.archived_position = 0
         self.waits_for_archive = False
         self.is_peer_short_of_disk = False
         self.viewed_position: int | None = None
         self._snapshots = snapshots
+        self._paging = paging
+        # The position of a checkpoint that an export has yet to open.
+        self._awaited: int | None = None
         self._log = log
         self._capacity = capacity
         self._disk = capacity.disk
@@ -106,18 +113,23 @@ class Snapshotting:
         return self._requested
 
     def take_if_due(self, engine: Engine, position: int, *, is_disk_low: bool) -> None:
-        """Start a snapshot if one is due. The engine has the state as of the record at `position`."""
-        if self._running is not None or self._capacity.is_forked:
-            return
-        if not engine.state.wants_snapshot and not self._is_due(is_disk_low=is_disk_low):
-            return
+        """Start a snapshot or a checkpoint if one is due. The engine has the state as of the record at `position`."""
+        is_free = self._running is None and not self._capacity.is_forked
+        if is_free and (engine.state.wants_snapshot or self._is_due(is_disk_low=is_disk_low)):
+            self._take(engine, position)
+        elif self._paging.is_checkpoint_due and (self._awaited is None or self._snapshots.is_begun(self._awaited)):
+            self._paging.write_checkpoint(position, self._written_bytes)
+
+    def _take(self, engine: Engine, position: int) -> None:
+        is_paged, work = self._paging.write_checkpoint(position, self._written_bytes), None
         engine.state.wants_snapshot = False
         requested, self._requested = self._requested, None
         state, write = engine.state, partial(self._snapshots.write, position, engine.list_tables)
+        rows = len(state.instances) + len(state.waits) + len(state.messages)
         try:
-            if (
-                work := self._capacity.fork(write, len(state.instances) + len(state.waits) + len(state.messages))
-            ) is None:
+            if is_paged:
+                self._awaited = position
+            elif (work := self._capacity.fork(write, rows)) is None:
                 # Callers wait meanwhile, which is better than a node that the kernel kills.
                 write()
         except OSError as error:
@@ -134,6 +146,9 @@ class Snapshotting:
         position = self._log.last_position
         if position > self.position:
             try:
+                # An export may take longer than a node is given to stop.
+                if self._paging.close_at(position, self._written_bytes):
+                    return
                 self._snapshots.write(position, engine.list_tables)
                 await self._publish(position)
             except OSError as error:
@@ -145,7 +160,7 @@ class Snapshotting:
         if self._running is not None:
             self._running.cancel()
             await asyncio.wait([self._running])
-            self._running = None
+            self._running = self._awaited = None
 
     def _record_failure(self, position: int, error: Exception) -> None:
         logger.error(
@@ -169,6 +184,8 @@ class Snapshotting:
 
     async def _finish(self, work: BackgroundWork | None, position: int, requested: asyncio.Future[int] | None) -> None:
         try:
+            if self._awaited is not None:
+                work = await self._start_export(position)
             # The batch that the snapshot includes is being written to the log meanwhile.
             while (work and not work.has_ended) or self._log.last_position < position:
                 await asyncio.sleep(_POLL_SECONDS)
@@ -177,6 +194,8 @@ class Snapshotting:
                 requested = None
                 return
             if work and not work.has_succeeded:
+                if self._paging.file.damage_mark.exists():
+                    raise self._paging.file.give_up("the export has found damage")
                 raise SnapshotFailed
             await self._publish(position)
             if requested is not None and not requested.done():
@@ -189,7 +208,14 @@ class Snapshotting:
             self._snapshots.discard(position)
             if requested is not None and not requested.done():
                 requested.set_exception(SnapshotFailed())
-            self._running = None
+            self._running = self._awaited = None
+
+    async def _start_export(self, position: int) -> BackgroundWork:
+        # A reader would keep the journal from being emptied, and erased data would stay in it.
+        while self._log.last_position < position or self._paging.file.is_syncing or self._capacity.is_forked:
+            await asyncio.sleep(_POLL_SECONDS)
+        arguments = map(str, (self._snapshots.path, position, self._snapshots.find_format()))
+        return self._capacity.spawn([*python_command("flowplane_engine.storage.page_export"), *arguments])
 
     def _take_again(self, requested: asyncio.Future[int] | None) -> None:
         """Repeat a snapshot whose fork has lost its room."""

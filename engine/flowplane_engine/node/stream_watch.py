@@ -84,9 +84,9 @@ class StreamWatch:
         else:
             self._pause_ms = self._pause_ms or _FIRST_PAUSE_MS
             if not 0 <= now - self._marked_at < self._pause_ms:
-                queues = [jobs for state in self._list_states() if (jobs := state.ready_jobs.get(self._type))]
-                self.room = int(any(key in jobs for key in self._marked for jobs in queues))
-                self._marked, self._marked_at = [next(reversed(jobs)) for jobs in queues], now
+                queues = [it.ready_jobs[self._type] for it in self._list_states() if self._type in it.ready_jobs]
+                self.room = int(any(jobs.paged or not jobs.keys().isdisjoint(self._marked) for jobs in queues))
+                self._marked, self._marked_at = [next(reversed(jobs)) for jobs in queues if jobs], now
             self._check_in(_SILENT_CHECK_MS)
         if self.room:
             self.on_room()

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.page_rows import PagesFailed
+from flowplane_engine.core.snapshot import Prepare, keep_in_memory, load_state
 from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.storage.layout import FORMAT
@@ -29,11 +31,14 @@ class Replay:
         read_bytes: the size of the records that were read.
     """
 
-    def __init__(self, snapshot: Snapshot | None, partition: int = 1, partitions: int = 1) -> None:
+    def __init__(
+        self, snapshot: Snapshot | None, partition: int = 1, partitions: int = 1, prepare: Prepare = keep_in_memory
+    ) -> None:
         """Start with a snapshot, or with a partition's empty state."""
-        self.engine = Engine(State(partition, partitions)) if snapshot is None else Engine.restore(snapshot.state)
+        self.engine = Engine(State(partition, partitions) if snapshot is None else load_state(snapshot.state, prepare))
+        self.make_room = prepare(self.engine.state)
         self.position = 0 if snapshot is None else snapshot.position
-        self.read_bytes = 0
+        self.read_bytes = self._batch_bytes = 0
         self._reader = RecordReader()
 
     @property
@@ -64,16 +69,22 @@ class Replay:
         """Apply the next record. Raises as `read`."""
         self.position += 1
         self.read_bytes += len(record)
+        self._batch_bytes += len(record)
         if (batch := self._reader.read(record)) is not None:
             self.apply_batch(batch)
+            self.make_room(self._batch_bytes)
+            self._batch_bytes = 0
 
     def apply_batch(self, batch: StoredBatch) -> None:
         """Apply the batch that ends at `position`. Raises `RecordNotApplied` or `UnknownRecord`."""
         try:
             self.engine.apply_all(batch.events)
-        except MemoryError:
+        except (MemoryError, PagesFailed):
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
+            if (pages := self.engine.state.pages).is_from_checkpoint:
+                # The snapshot and the log may be intact.
+                raise pages.store.give_up("a record does not fit") from None
             raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
         if self.engine.state.format > FORMAT:
             # A node that was down during an upgrade might know all events so far, and still misread a model.

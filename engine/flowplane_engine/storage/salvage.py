@@ -17,6 +17,7 @@ from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.log.stream import stream_name
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.new_log import SavedState, create_logs
+from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import RecordNotApplied, Replay
 from flowplane_engine.storage.versions import DataVersions
@@ -60,7 +61,9 @@ def count_lost_keys(lost_records: int) -> int:
 
 async def _salvage(folder: DataFolder) -> str:
     snapshots = {partition: folder.snapshots_of(partition) for partition in folder.layout.partition_ids}
-    replays = {partition: Replay(it.load_newest(), partition, len(snapshots)) for partition, it in snapshots.items()}
+    replays = {
+        partition: Paging(it, partition, len(snapshots), 0).start_replay() for partition, it in snapshots.items()
+    }
     if await _is_intact(folder, replays):
         return "The data is not damaged. Nothing was changed."
     states, salvaged, known = {}, 0, 0

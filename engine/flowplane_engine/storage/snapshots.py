@@ -27,6 +27,8 @@ logger = logging.getLogger(__name__)
 
 # The second snapshot is a fallback in case the first is damaged.
 KEPT: Final = 2
+# The folder of `storage.paging`.
+PAGES: Final = "pages"
 
 # What the file is, its format and its position. The state follows, and then the SHA-256 of both. Later formats keep
 # this frame, so that a damaged file can be told from a newer one.
@@ -61,7 +63,7 @@ class SnapshotFolder:
 
     def __init__(self, path: Path, find_format: Callable[[], int] = lambda: 1) -> None:
         """Use this folder; it is created with the first snapshot. `find_format` gives the format of the node's data."""
-        self._find_format = find_format
+        self.find_format = find_format
         self.path = path
         self._damaged: list[int] = []
         for left in path.glob("*.new"):
@@ -105,13 +107,12 @@ class SnapshotFolder:
     def write(self, position: int, list_tables: Callable[[], Tables]) -> None:
         """Write a snapshot file. It is not used until `publish` renames it."""
         with self._creating(position) as file:
-            # A snapshot is smaller than the memory that it comes from, so it is rarely necessary to measure it.
-            if not self._has_space(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024):
+            # A snapshot is smaller than the memory and pages that it comes from, so it rarely has to be measured.
+            paged = sum(it.stat().st_size for it in self.path.glob(f"{PAGES}/pages.db*"))
+            if not self._has_space(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024 + paged):
                 write_tables(list_tables(), measure := _Measure())
                 self._require_space(measure.tell())
-            file.write(_HEADER.pack(_MAGIC, self._find_format(), position))
-            write_tables(list_tables(), file)
-            file.write(_checksum(file, file.tell()))
+            write_snapshot(file, self.find_format(), position, list_tables())
 
     def publish(self, position: int) -> None:
         """Publish a written snapshot, and delete all but the newest two."""
@@ -139,6 +140,10 @@ class SnapshotFolder:
             self.publish(position)
         finally:
             self.discard(position)
+
+    def is_begun(self, position: int) -> bool:
+        """Return whether `write` has created its file."""
+        return self._new_file(position).exists()
 
     def discard(self, position: int) -> None:
         """Delete an unpublished snapshot."""
@@ -187,6 +192,13 @@ class SnapshotFolder:
 def list_snapshots(folder: Path) -> dict[int, Path]:
     """Return the snapshot files in a folder, by their positions."""
     return {int(file.stem): file for file in folder.glob("*.snapshot") if file.stem.isdecimal()}
+
+
+def write_snapshot(file: BinaryIO, data_format: int, position: int, tables: Tables) -> None:
+    """Fill an empty file, which must be able to seek and read."""
+    file.write(_HEADER.pack(_MAGIC, data_format, position))
+    write_tables(tables, file)
+    file.write(_checksum(file, file.tell()))
 
 
 def read_snapshot(path: Path, position: int) -> Snapshot:

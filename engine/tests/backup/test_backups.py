@@ -16,7 +16,7 @@ from tests.backup.store import SECRET_KEY, back_up, finish, progress, restart
 from tests.cluster.client import Client
 from tests.dmn.build import DISCOUNT
 from tests.formats.recorded import DECIDING, decide
-from tests.node.process import NodeProcess
+from tests.node.process import PAGING_ALL, NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 
@@ -130,6 +130,21 @@ def test_restored_decisions_keep_their_data_format(node, prefix):
     restart(node, *prefix.restoring(1))
 
     assert (decide(Client({0: node}), 100), node.status()["format"]) == (10, 3)
+
+
+def test_instances_on_disk_are_backed_up_and_restored(node, prefix):
+    node.stop()
+    node.start(*PAGING_ALL)
+    keys = {node.create() for _ in range(5)}
+    back_up(node)
+    node.create()
+    node.stop()
+
+    node.options = prefix.restoring(1)
+    node.start(*PAGING_ALL)
+
+    assert b"flowplane_engine_paged_items 5.0" in node.request("/metrics")[1]
+    assert node.waiting_instances() == keys
 
 
 def test_keys_issued_after_the_backup_are_not_reused(node, prefix):

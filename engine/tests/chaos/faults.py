@@ -138,7 +138,7 @@ class Faults:
         self._cluster.wait_until_healthy()
 
     def damage_block(self, node_id):
-        """Overwrite a block of a machine that is off, anywhere in its logs or snapshots."""
+        """Overwrite a block of a machine that is off, anywhere in its logs, snapshots or page files."""
         self._cluster.wait_until_healthy()
         self._kill([node_id], with_log_servers=True)
         folder = self._cluster.nodes[node_id].folder

@@ -8,7 +8,7 @@ import psutil
 from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
 from tests.chaos.network import Network, Router
 from tests.cluster.nodes import SECRET, Cluster
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, with_page_budget
 from tests.view.receiver import Receiver
 
 NODES = range(3)
@@ -19,6 +19,8 @@ time_ns = time.time_ns
 time.time_ns = lambda: time_ns() + int(pathlib.Path({file!r}).read_text()) * 10**9
 time.time = lambda: time.time_ns() / 1e9
 """
+# Nodes page all, some and nothing, and the first two write many checkpoints for the kills to hit.
+_PAGING = [with_page_budget(size) + "paging.LOG_BYTES_BETWEEN = 20_000\n" for size in (0, 50_000, 2**40)]
 _MAIN = "from flowplane_engine.__main__ import main; main()"
 
 
@@ -61,7 +63,7 @@ class Machines(Cluster):
             self.nodes[node_id] = NodeProcess(
                 self.disk(node_id) / "data",
                 host=network.address(node_id),
-                program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + _MAIN),
+                program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + _PAGING[node_id] + _MAIN),
                 wrapper=network.enter(node_id),
                 environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET, "FLOWPLANE_ENGINE_VIEW": "yes"},
             )

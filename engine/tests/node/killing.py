@@ -16,6 +16,7 @@ from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.stream import Log
 from flowplane_engine.node.partition import Partition
 from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.page_file import PageFile
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.snapshots import SnapshotFolder
 
@@ -36,6 +37,10 @@ SNAPSHOT_POINTS = {
     "before-truncation": (Log, "delete_before", "call"),
     "log-truncated": (Log, "delete_before", "return"),
 }
+CHECKPOINT_POINTS = {
+    "head-written": (PageFile, "commit", "call"),
+    "pages-committed": (PageFile, "start_sync", "return"),
+}
 START_POINTS = {
     "folder-opened": (DataFolder, "open", "return"),
     "log-copied": (LogClient, "connect", "call"),
@@ -45,7 +50,7 @@ START_POINTS = {
 
 def watch(point, victim, file):
     """Have the victim killed at the point once the file is there."""
-    owner, name, moment = {**COMMIT_POINTS, **SNAPSHOT_POINTS, **START_POINTS}[point]
+    owner, name, moment = {**COMMIT_POINTS, **SNAPSHOT_POINTS, **CHECKPOINT_POINTS, **START_POINTS}[point]
     function = getattr(owner, name)
 
     def kill_if_due(when):

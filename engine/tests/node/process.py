@@ -24,6 +24,17 @@ ONE_TASK = process(start(), service_task("pay"), end())
 NO_VIEW = {"FLOWPLANE_ENGINE_VIEW": "no"}
 
 
+def with_page_budget(size):
+    """Return code that replaces a node's budget for what it keeps in memory."""
+    return f"import flowplane_engine.storage.paging as paging; paging.find_budget = lambda _: {size}\n"
+
+
+_MAIN = "from flowplane_engine.__main__ import main; main()"
+# Only instances of several megabytes can fill a node's memory. With this program, small ones do.
+WITHOUT_PAGING = "-c", with_page_budget(2**40) + _MAIN
+PAGING_ALL = "-c", with_page_budget(0) + _MAIN
+
+
 def run_command(*options):
     """Run the engine's command to its end."""
     command = [sys.executable, "-m", "flowplane_engine", *map(str, options)]

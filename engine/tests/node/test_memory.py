@@ -8,14 +8,14 @@ import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import call, end, loop, process, service_task, signal, start, throw
 from tests.node.memory_group import MEGABYTE, limited_to, sampling
-from tests.node.process import ONE_TASK, NodeProcess
+from tests.node.process import ONE_TASK, WITHOUT_PAGING, NodeProcess, with_page_budget
 
 pytestmark = pytest.mark.faults
 
 
 @pytest.fixture
 def node(tmp_path):
-    with NodeProcess(tmp_path / "data", "--memory-limit", "90") as node:
+    with NodeProcess(tmp_path / "data", "--memory-limit", "90", program=WITHOUT_PAGING) as node:
         yield node
 
 
@@ -84,7 +84,7 @@ def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, opt
     grow = service_task("hold", inputs={"copy": "=text"}, loop=loop(f"=for i in 1..{items} return i"))
     with (
         limited_to(384) as wrapper,
-        NodeProcess(tmp_path / "data", "--view", "yes", *options, wrapper=wrapper) as node,
+        NodeProcess(tmp_path / "data", "--view", "yes", *options, wrapper=wrapper, program=WITHOUT_PAGING) as node,
         sampling(node) as megabytes,
     ):
         node.deploy(process(start(), service_task("pay"), grow))
@@ -104,7 +104,9 @@ def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, opt
         assert 128 < max(megabytes) <= 384
 
 
-ENDLESS_FORK = """
+ENDLESS_FORK = (
+    with_page_budget(2**40)
+    + """
 import time
 from flowplane_engine.node import background
 run = background._run
@@ -112,6 +114,7 @@ background._run = lambda work, parent: run(lambda: time.sleep(600), parent)
 from flowplane_engine.__main__ import main
 main()
 """
+)
 
 
 def test_a_node_that_grows_into_the_room_of_its_fork_writes_the_snapshot_itself(tmp_path):

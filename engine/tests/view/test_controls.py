@@ -5,7 +5,7 @@ from tests.bpmn import build as b
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.core.growth import AWAIT, PAY
-from tests.node.process import NodeProcess, suspend
+from tests.node.process import WITHOUT_PAGING, NodeProcess, suspend
 from tests.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient, find_view
 from tests.view.scenario import ViewScenario
@@ -87,7 +87,10 @@ def test_misspelt_messages_stop_at_their_quota_are_named_and_can_be_deleted(tmp_
 
 @pytest.mark.faults
 def test_a_node_that_is_short_of_memory_names_the_process_and_takes_its_messages(tmp_path):
-    with NodeProcess(tmp_path / "data", *VIEW, "--memory-limit", "120") as node, ViewClient(node.port) as client:
+    with (
+        NodeProcess(tmp_path / "data", *VIEW, "--memory-limit", "120", program=WITHOUT_PAGING) as node,
+        ViewClient(node.port) as client,
+    ):
         client.deploy(ORDERS)
         start = {"processDefinitionId": "process", "variables": {"order": "o-1", "text": TEXT}}
 

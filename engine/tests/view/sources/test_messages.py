@@ -12,7 +12,7 @@ from flowplane_engine.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, message, process, receive_task, service_task, start
 from tests.cluster.client import wait_until
-from tests.node.process import NodeProcess
+from tests.node.process import WITHOUT_PAGING, NodeProcess
 from tests.rest.client import result_of
 from tests.view.client import find_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
@@ -137,11 +137,14 @@ def test_a_source_whose_files_are_lost_continues_at_its_offsets(client, kafka, n
 
 def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):
     # Filled without the limit. A node that is filled up to it falls below it again when a snapshot frees memory.
-    with NodeProcess(tmp_path / "data") as node:
+    with NodeProcess(tmp_path / "data", program=WITHOUT_PAGING) as node:
         node.deploy()
         node.deploy(COUNTED)
         keys = [node.create({"text": "x" * 100_000}) for _ in range(440)]
-    with NodeProcess(tmp_path / "data", *OPTIONS, "--memory-limit", "100") as node, SourceClient(node, kafka) as client:
+    with (
+        NodeProcess(tmp_path / "data", *OPTIONS, "--memory-limit", "100", program=WITHOUT_PAGING) as node,
+        SourceClient(node, kafka) as client,
+    ):
         kafka.send(topic := kafka.create_topic(), b"{}", b"{}")
         source = client.add(topic, message={"name": "count"}, start="earliest")
         assert "memory is nearly full" in client.wait_for(source, state="failing", pending_count=2)["error"]

@@ -1,0 +1,180 @@
+"""Paging changes nothing: a twin that pages everything out after each command emits the same events."""
+
+import gc
+import os
+import weakref
+from contextlib import suppress
+from random import Random
+
+import pytest
+from flowplane_engine.core import catching, listings
+from flowplane_engine.core.engine import CommandRejected, Engine
+from flowplane_engine.core.events import SignalContinued
+from flowplane_engine.core.partitioning import partition_of_message
+from flowplane_engine.core.recovery import repeat_requests
+from flowplane_engine.core.snapshot import load_state
+from tests.bpmn import build as b
+from tests.core.disturbances import disturb
+from tests.core.paging import Stores, page_out, read_rows
+from tests.core.partitions import Partitions
+from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
+from tests.core.scenario import Scenario
+from tests.seeds import seeds
+
+SEEDS = seeds(int(os.environ.get("RANDOM_MODELS", "100")))
+PAID = b.message("paid", "=order")
+MODELS = (
+    b.process(b.start(), b.receive_task("wait", PAID), b.service_task("work"), process_id="once"),
+    b.process(
+        b.start(),
+        b.user_task("check", native=True),
+        [b.boundary("each", "check", PAID, interrupting=False), b.service_task("work")],
+        process_id="often",
+    ),
+    b.process(b.start(event=b.message("paid")), b.service_task("work"), process_id="started"),
+)
+
+
+@pytest.fixture
+def stores(tmp_path):
+    with Stores(tmp_path) as stores:
+        yield stores
+
+
+class Twins(Scenario):
+    """Repeats each command on a leader that pages, and each event on a follower that does."""
+
+    def __init__(self, stores, random, *files):
+        self.stores, self.random = stores, random
+        self.twin, self.follower = stores.attach(Engine()), stores.attach(Engine())
+        super().__init__(*files, checks_each_command=False)
+
+    def do(self, command, *arguments, **options):
+        self.twin.state.now, start = self.engine.state.now, len(self.log)
+        refusal = None
+        try:
+            getattr(self.twin, command.__name__)(*arguments, **options)
+        except CommandRejected as rejection:
+            refusal = rejection.message
+        try:
+            return super().do(command, *arguments, **options)
+        except CommandRejected as rejection:
+            assert refusal == rejection.message  # noqa: PT017
+            raise
+        finally:
+            assert self.twin.take_events() == self.log[start:]
+            self.follower.apply_all(self.log[start:])
+            page_out(self.twin.state, self.random)
+            page_out(self.follower.state)
+
+    def restore_from_snapshot(self):
+        """Each loads the other's snapshot."""
+        self.twin.state.now = self.engine.state.now
+        own, other = self.engine.snapshot(), self.twin.snapshot()
+        self.engine, self.twin = Engine.restore(other), Engine(load_state(own, self.stores.prepare))
+
+    def check(self):
+        expected = describe(self.engine)
+        assert describe(self.twin) == describe(self.follower) == expected
+        assert describe(Engine(load_state(self.twin.snapshot(), self.stores.prepare))) == expected
+
+
+def describe(engine):
+    state = engine.state
+    return {
+        **read_rows(engine),
+        "counts": (listings.count_instances(state), listings.count_waits([state]), state.count_elements()),
+        "ready": {name: queue.total for name, queue in state.ready_jobs.items()},
+        "tasks": [(it.key, it.process_instance.variables) for it in listings.list_user_tasks(state)],
+        "instance keys": {it: listings.list_instance_keys(state, it, 0, state.last_key) for it in state.latest},
+        "message keys": [listings.list_message_keys(state, "paid", it, 0, state.last_key) for it in (None, "1")],
+        "unreceived": (state.messages.unreceived_bytes, state.messages.unreceived_by_name),
+        "repeated": [sorted(map(repr, repeat_requests(state, other))) for other in state.outboxes],
+    }
+
+
+@pytest.mark.parametrize("pages_all", [True, False], ids=["all", "some"])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_random_models_give_the_same_events(stores, monkeypatch, seed, pages_all):
+    if seed % 4 == 0:
+        monkeypatch.setattr("flowplane_engine.core.execution.MAX_STEPS", 3)
+    random = Random(seed)
+    model = RandomModel(random, ALL_RULES).draw(random.randint(1, 2))
+    twins = Twins(stores, None if pages_all else Random(seed), CALLED, model)
+    for step in range(25):
+        if step % 8 == 0:
+            twins.start(VARIABLES)
+        if random.random() < 0.1:
+            twins.do(twins.engine.set_time, twins.engine.state.now - 700)
+        if waits := list(twins.engine.state.waits.values()):
+            disturb(twins, random, random.choice(waits))
+            twins.take("work", 2)
+            twins.wait(random.choice([0.01, 0.01, 0.01, 61]))
+    twins.check()
+
+
+@pytest.mark.parametrize("seed", seeds(int(os.environ.get("RANDOM_MODELS", "100")) // 10))
+def test_crowds_of_messages_and_subscriptions_give_the_same_records_on_all_partitions(stores, monkeypatch, seed):
+    monkeypatch.setattr("flowplane_engine.core.pages._PORTION", 3)
+    plain, paged = clusters = Partitions(*MODELS, partitions=2), Partitions(*MODELS, partitions=2)
+    followers = [it.engine for it in paged.followers.values()]
+    engines = [stores.attach(it) for it in (*paged.leaders.values(), *followers)]
+    for step in range(200):
+        for cluster in clusters:
+            act(cluster, Random(1000 * seed + step), starts=0.7 if (step // 50 + seed) % 2 else 0.1)
+        for engine in engines:
+            page_out(engine.state, Random(step) if seed % 3 else None)
+
+    assert paged.records == plain.records
+    assert list(map(describe, engines)) == 2 * list(map(describe, plain.leaders.values()))
+
+
+def act(cluster, random, starts):
+    partition, order = random.choice(cluster.ids), random.choice("1111234")
+    if random.random() < starts:
+        cluster.start(partition, {"order": order}, random.choice(["once"] * 9 + ["often"]))
+    elif random.random() < 0.75:
+        arguments = "paid", order, b"{}", random.choice([0, 5000, 99_000]), random.choice(["", "", "a", "b"])
+        with suppress(CommandRejected):
+            cluster.do(partition_of_message(order, 2), "publish_message", *arguments)
+    else:
+        cluster.wait(1)
+        for job in cluster.do(partition, "activate_jobs", "work", 3, 2000)[1:]:
+            cluster.do(partition, "complete_job", job.key)
+        state = cluster.leaders[partition].state
+        cluster.do(partition, "cancel_instances", listings.list_instance_keys(state, "once", 0, state.last_key)[:1])
+    cluster.carry(partition, 3 - partition)
+
+
+def test_a_signal_reaches_many_receivers_on_disk_in_portions_and_once(stores, monkeypatch):
+    monkeypatch.setattr(catching, "RECEIVERS_AT_ONCE", 4)
+    go = b.signal("go")
+    scenario = Scenario(b.process(b.start(), b.catch("first", go), b.catch("second", go)), checks_each_command=False)
+    for _ in range(10):
+        scenario.start()
+    page_out(stores.attach(scenario.engine).state)
+
+    scenario.signal("go")
+    scenario.start()
+    scenario.do(scenario.engine.process_due)
+    scenario.engine = Engine(load_state(scenario.engine.snapshot(), stores.prepare))
+    scenario.wait(0)
+
+    assert sum(isinstance(it, SignalContinued) for it in scenario.log) == 3
+    scenario.restore_from_snapshot()
+    assert scenario.active() == ["first"] + ["second"] * 10
+
+
+def test_a_version_without_instances_in_memory_is_not_kept_compiled(stores):
+    model = b.process(b.start(), b.service_task("work"))
+    scenario = Scenario(model, checks_each_command=False)
+    key, first = scenario.start(), weakref.ref(scenario.engine.state.latest["process"])
+    scenario.do(scenario.engine.deploy, [("model.bpmn", model + b" ")])
+
+    page_out(stores.attach(scenario.engine).state)
+    gc.collect()
+
+    assert first() is None
+    scenario.complete("work")
+    assert key in scenario.results
+    assert scenario.engine.create_instance("process", version=1).element.process.xml == model
