@@ -215,7 +215,7 @@ bench-first-demo: setup ## Time the first demo with empty caches, beside that of
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m tools.bench.queue
 
-bench-engine: setup-servers ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
+bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
 	@$(BIN)/python -m tools.bench.engine $(ARGS)
 
 bench-growth: setup-development ## Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)

@@ -1,6 +1,6 @@
-"""Measure a node, and print each result with its goal.
+"""Measure the engine, and print each result with its goal.
 
-    python -m benchmark [--seconds 5] [--only rates,memory,partitions,waiting,million,cluster,operaton]
+    python -m benchmark [--seconds 5] [--only scaling --cases three,polling]
 
 The load generators run on the same machine and share its cores with the node. Run nothing else at the same time.
 """
@@ -11,37 +11,40 @@ import argparse
 import asyncio
 import json
 import os
+import signal
 import sys
 import time
-from collections.abc import Callable
+from argparse import Namespace
+from collections.abc import Callable, Collection
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmark.cluster import measure_cluster
 from benchmark.figures import Figure, table
-from benchmark.measuring import PAIRS, ROUNDS, compare_cpu, run_callers, start_instances, workers
+from benchmark.measuring import ROUNDS, run_callers, workers
 from benchmark.models import ONE_TASK, ORDER, model
 from benchmark.operaton import RunningOperaton, run_orders
+from benchmark.quota import measure_quota
 from benchmark.running_node import RunningNode
+from benchmark.scaling import CASES, measure_scaling
+from benchmark.waiting import measure_hot_path, measure_large, measure_small
 
-FEW_WAITING = 1_000
-MANY_WAITING = 100_000
-MOST_WAITING = 1_000_000
 IDLE_SECONDS = 5
 OPERATON_WARM_UP = 500
 OPERATON_ORDERS = 2_000
 
 
-def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
+def measure_rates(node: RunningNode, options: Namespace) -> list[Figure]:
     """Start instances and wait for their results."""
     with node:
         node.deploy(model("one", ONE_TASK), model("order", ORDER))
         with workers(node, ONE_TASK, streams=True):
-            few = run_callers(node, "one", 4, seconds)
+            few = run_callers(node, "one", 4, options.seconds)
         with workers(node, ONE_TASK, streams=False):
-            many = run_callers(node, "one", 64, seconds)
+            many = run_callers(node, "one", 64, options.seconds)
         with workers(node, ORDER, streams=False):
-            order = run_callers(node, "order", 64, seconds)
+            order = run_callers(node, "order", 64, options.seconds)
     return [
         Figure("one task, 4 callers", few.rate, 700, "instances/s", few.describe("job stream"), is_at_most=False),
         Figure("CPU per instance", few.cpu_ms, 0.8, "ms", "node and log server"),
@@ -57,65 +60,19 @@ def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
     ]
 
 
-def measure_memory(node: RunningNode, _: float) -> list[Figure]:
+def measure_memory(node: RunningNode, _: Namespace) -> list[Figure]:
     """Measure the memory of an idle node."""
     with node:
         time.sleep(IDLE_SECONDS)
-        return [Figure("idle memory", node.memory_mb(with_log_server=True), 80, "MB", "RSS of node and log server")]
+        return [Figure("idle memory", node.memory_mb(), 80, "MB", "RSS of node and log server")]
 
 
-def measure_partitions(baseline: RunningNode, seconds: float) -> list[Figure]:
-    """Compare the CPU per instance of two partitions and of one."""
-    with baseline, RunningNode([*baseline.program, "--partitions", "2"], baseline.folder / "two") as node:
-        for target in (node, baseline):
-            target.deploy(model("one", ONE_TASK))
-        with workers(node, ONE_TASK, streams=True), workers(baseline, ONE_TASK, streams=True):
-            ratio = compare_cpu(node, baseline, "one", 4, seconds)
-    return [Figure("CPU with two partitions", ratio, 1.15, "x", f"against one; 4 callers; {PAIRS} interleaved pairs")]
-
-
-def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
-    """Compare CPU use with few and many waiting instances, then time a restart after a kill."""
-    with node, RunningNode(node.program, node.folder / "baseline") as baseline:
-        for target, count in ((node, MANY_WAITING), (baseline, FEW_WAITING)):
-            target.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
-            start_instances(target, "waiting", count)
-        with workers(node, ONE_TASK, streams=True), workers(baseline, ONE_TASK, streams=True):
-            ratio = compare_cpu(node, baseline, "one", 4, seconds)
-        memory = node.memory_mb(with_log_server=False)
-        node.kill()
-        seconds_until_serving = node.start()
-        restored = node.memory_mb(with_log_server=False)
-    waiting = f"{MANY_WAITING:,} waiting instances"
-    return [
-        Figure(f"CPU with {waiting}", ratio, 1.2, "x", f"against {FEW_WAITING:,}; {PAIRS} interleaved pairs"),
-        Figure(f"memory with {waiting}", memory, 160, "MB", f"RSS of the node alone; {restored:.0f} MB after the kill"),
-        Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
-    ]
-
-
-def measure_million(node: RunningNode, _: float) -> list[Figure]:
-    """Time a restart with a million waiting instances after a kill, and measure their memory."""
-    with node:
-        node.deploy(model("waiting", ("never",)))
-        start_instances(node, "waiting", MOST_WAITING)
-        node.kill()
-        seconds_until_serving = node.start()
-        memory_gb = node.memory_mb(with_log_server=True) / 1000
-        peak_gb = node.measure_snapshot_peak_mb() / 1000
-    return [
-        Figure(f"memory with {MOST_WAITING:,} waiting instances", memory_gb, 1.5, "GB", "RSS of node and log server"),
-        Figure("their peak during a snapshot", peak_gb, 1.5, "GB", "PSS, with the process that writes it"),
-        Figure("serving them again after a kill", seconds_until_serving, 15, "s", "the same instances"),
-    ]
-
-
-def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
+def measure_operaton(node: RunningNode, options: Namespace) -> list[Figure]:
     """Run the order with three tasks here and on Operaton."""
     with node:
         node.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=False):
-            result = run_callers(node, "order", 64, seconds)
+            result = run_callers(node, "order", 64, options.seconds)
     with RunningOperaton(node.folder / "operaton") as operaton:
         asyncio.run(run_orders(operaton.address, OPERATON_WARM_UP))
         before = operaton.cpu_seconds()
@@ -141,40 +98,63 @@ def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
     ]
 
 
-PARTS: dict[str, Callable[[RunningNode, float], list[Figure]]] = {
+PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
-    "partitions": measure_partitions,
-    "waiting": measure_waiting,
-    "million": measure_million,
+    "scaling": measure_scaling,
+    "quota": measure_quota,
+    "hot-path": measure_hot_path,
+    "small": measure_small,
+    "large": measure_large,
     "cluster": measure_cluster,
     "operaton": measure_operaton,
 }
 
 
-def main() -> None:
-    """Read the command line, measure, and print the table."""
+def _choose(known: Collection[str], text: str) -> list[str]:
+    names = [name.strip() for name in text.split(",")]
+    if unknown := [name for name in names if name not in known]:
+        raise argparse.ArgumentTypeError(f"There is no {unknown[0]!r}. There are {', '.join(known)}.")
+    return names
+
+
+def _read_options() -> Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m benchmark", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--seconds", type=float, default=5, help="how long each round of a load lasts")
     parser.add_argument("--program", help="the flowplane-engine of a release; without it, this source is measured")
     parser.add_argument("--more-figures", type=json.loads, default=[], help="JSON: rows that were measured elsewhere")
-    parser.add_argument("--only", default=",".join(PARTS), help=f"some of {', '.join(PARTS)}")
+    parser.add_argument("--baseline", help="the flowplane-engine of an earlier release")
+    for name, known, what in (("--only", PARTS, "parts"), ("--cases", CASES, "cases of scaling")):
+        parser.add_argument(name, type=partial(_choose, known), default=list(known), help=f"{what}: {', '.join(known)}")
+    parser.add_argument("--small", type=int, default=1_000_000, help="how many small instances wait (%(default)s)")
+    parser.add_argument("--large", type=int, default=200_000, help="how many of 5 kB wait (%(default)s)")
     options = parser.parse_args()
-    parts = options.only.split(",")
-    if unknown := set(parts) - set(PARTS):
-        parser.error(f"There is no part {', '.join(sorted(unknown))}. There are {', '.join(PARTS)}.")
+    if not all(it > 0 for it in (options.seconds, options.small, options.large)):
+        parser.error("--seconds, --small and --large must be above 0.")
+    for part, name in (("hot-path", "baseline"), ("small", "baseline")):
+        if part in options.only and not getattr(options, name):
+            parser.error(f"The part {part} needs --{name}, which `make bench-engine` provides.")
+    return options
+
+
+def main() -> None:
+    """Read the command line, measure, and print the table."""
+    options = _read_options()
+    # An exception stops the servers on its way out.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
-    load = os.getloadavg()[0]
+    print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.")
+    print(f"TLS, RS256 tokens and fsync are on. A load runs for {ROUNDS} rounds of {options.seconds:g} s.\n")
     figures: list[Figure] = []
-    for part in parts:
-        sys.stderr.write(f"measuring {part}\n")
-        with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
-            figures += PARTS[part](RunningNode(program, Path(folder)), options.seconds)
-    print(f"{os.cpu_count()} cores for node, log server, callers and workers; load average {load:.1f} at the start.")
-    print(f"TLS, RS256 tokens and fsync are on. A rate is the median of {ROUNDS} rounds of {options.seconds:g} s.\n")
-    print(table([*figures, *(Figure(**fields) for fields in options.more_figures)]))
+    try:
+        for part in options.only:
+            sys.stderr.write(f"measuring {part}\n")
+            with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+                figures += PARTS[part](RunningNode(program, Path(folder)), options)
+    finally:
+        print(table([*figures, *(Figure(**fields) for fields in options.more_figures)]))
 
 
 if __name__ == "__main__":

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import os
-import secrets
-import shutil
 import time
-from contextlib import ExitStack
+from argparse import Namespace
 from statistics import median
 from typing import TYPE_CHECKING
 
@@ -16,7 +13,7 @@ from pyzeebe.proto import gateway_pb2 as messages
 from benchmark.figures import Figure
 from benchmark.measuring import run_callers, workers
 from benchmark.models import ONE_TASK, model
-from benchmark.processes import free_port
+from benchmark.running_cluster import running_cluster
 from benchmark.running_node import RunningNode
 
 if TYPE_CHECKING:
@@ -28,19 +25,13 @@ KILLS = 9
 SETTLE_SECONDS = 6
 
 
-def measure_cluster(template: RunningNode, seconds: float) -> list[Figure]:
+def measure_cluster(template: RunningNode, options: Namespace) -> list[Figure]:
     """Run one partition, so that every call needs the one leader and the one log."""
-    nodes = _make_nodes(template)
-    with ExitStack() as stack:
-        for node in nodes:
-            node.launch()
-            stack.push(node)
-        for node in nodes:
-            node.wait_until_ready()
+    with running_cluster(template, NODES, 1) as nodes:
         nodes[0].deploy(model("one", ONE_TASK), model("waiting", ("never",)))
         follower = nodes[(nodes[0].find_leader() + 1) % NODES]
         with workers(follower, ONE_TASK, streams=True):
-            few = run_callers(follower, "one", 4, seconds)
+            few = run_callers(follower, "one", 4, options.seconds)
         leaders = [_time_outage(nodes, nodes[0].find_leader(), RunningNode.kill) for _ in range(KILLS)]
         servers = [_time_outage(nodes, kill % NODES, RunningNode.kill_with_log_server) for kill in range(KILLS)]
     return [
@@ -49,21 +40,6 @@ def measure_cluster(template: RunningNode, seconds: float) -> list[Figure]:
         Figure("outage after the leader is killed", max(leaders), 2, "s", _describe(leaders)),
         Figure("outage after a node and its log server are killed", max(servers), 10, "s", _describe(servers)),
     ]
-
-
-def _make_nodes(template: RunningNode) -> list[RunningNode]:
-    os.environ["FLOWPLANE_ENGINE_CLUSTER_SECRET"] = secrets.token_hex(32)
-    servers, routes = (",".join(f"127.0.0.1:{free_port()}" for _ in range(NODES)) for _ in range(2))
-    credentials = [file for file in template.folder.iterdir() if file.is_file()]
-    nodes = []
-    for node_id in range(NODES):
-        folder = template.folder / f"node-{node_id}"
-        folder.mkdir()
-        for file in credentials:
-            shutil.copy(file, folder)
-        options = ["--node-id", str(node_id), "--log-servers", servers, "--log-routes", routes]
-        nodes.append(RunningNode([*template.program, *options], folder))
-    return nodes
 
 
 def _time_outage(nodes: list[RunningNode], victim: int, kill: Callable[[RunningNode], None]) -> float:

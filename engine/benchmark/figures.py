@@ -11,11 +11,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """A measured value and its goal, which is an upper or lower bound."""
+    """A measured value and its goal, if it has one: an upper or lower bound."""
 
     what: str
     value: float
-    goal: float
+    goal: float | None
     unit: str
     method: str
     is_at_most: bool = True
@@ -23,10 +23,14 @@ class Figure:
     @property
     def is_met(self) -> bool:
         """Return whether the goal is met."""
+        if self.goal is None:
+            return False
         return self.value <= self.goal if self.is_at_most else self.value >= self.goal
 
     def row(self) -> str:
         """Return a row of the table."""
+        if self.goal is None:
+            return f"| {self.what} | {_show(self.value)} {self.unit} | | | {self.method} |"
         bound = "at most" if self.is_at_most else "at least"
         share = abs(self.value - self.goal) / self.goal
         result = "met" if self.is_met else f"missed by {share:.0%}"
@@ -40,7 +44,7 @@ def table(figures: Sequence[Figure]) -> str:
     """Return all figures as Markdown; the last line counts the goals that are met."""
     lines = ["| what | measured | goal | | method |", "|---|---|---|---|---|", *(figure.row() for figure in figures)]
     met = sum(figure.is_met for figure in figures)
-    return "\n".join([*lines, "", f"goals met: {met} of {len(figures)}"])
+    return "\n".join([*lines, "", f"goals met: {met} of {sum(figure.goal is not None for figure in figures)}"])
 
 
 def _show(value: float) -> str:

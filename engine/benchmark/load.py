@@ -1,4 +1,4 @@
-"""Load generators, run as separate processes: callers that wait for their results, and workers.
+"""Callers that wait for their results, and workers. They can run as separate processes.
 
 python -m benchmark.load callers --process one --callers 4 --seconds 10     prints one line of JSON
 python -m benchmark.load workers --job-types payment,stock,notify           until it is stopped
@@ -11,47 +11,29 @@ import asyncio
 import json
 import sys
 import time
+import uuid
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-import grpc
 import uvloop
 from pyzeebe.proto import gateway_pb2 as messages
-from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-from benchmark.models import VARIABLES
+from benchmark.clients import Client, StockClient
+from benchmark.models import MESSAGE, ORDER_ID, VARIABLES
 
 RESULT_TIMEOUT_MS = 30_000
 CHANNELS = 8
 
 
-class Client:
-    """A dedicated connection to the node."""
-
-    def __init__(self, address: str, folder: Path) -> None:
-        """Connect with the certificate and token of `folder`."""
-        certificate = (folder / "tls.crt").read_bytes()
-        options = [("grpc.use_local_subchannel_pool", 1)]
-        self._channel = grpc.aio.secure_channel(address, grpc.ssl_channel_credentials(certificate), options)
-        self._stub: Any = GatewayStub(self._channel)
-        self._metadata = (("authorization", f"Bearer {(folder / 'token').read_text()}"),)
-
-    def call(self, method: str, request: Any, **options: Any) -> Any:
-        """Make one call of the gateway protocol."""
-        return getattr(self._stub, method)(request, metadata=self._metadata, **options)
-
-    async def close(self) -> None:
-        """Close the connection."""
-        await self._channel.close(None)
-
-
-async def run_callers(clients: list[Client], process_id: str, callers: int, seconds: float, rate: float) -> list[float]:
+async def run_callers(
+    clients: Sequence[Client], process_id: str, callers: int, seconds: float, rate: float, *, has_message: bool = False
+) -> list[float]:
     """Let each caller start one instance after the other and wait for its result; return how long each took.
 
     Together they start at most `rate` instances a second.
     """
-    start = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=VARIABLES)
-    request = messages.CreateProcessInstanceWithResultRequest(request=start, requestTimeout=RESULT_TIMEOUT_MS)
+    request = _make_start(process_id, VARIABLES)
     durations: list[float] = []
     next_start = time.perf_counter()
     end = next_start + seconds
@@ -63,14 +45,30 @@ async def run_callers(clients: list[Client], process_id: str, callers: int, seco
             if (pause := next_start - time.perf_counter()) > 0:
                 await asyncio.sleep(pause)
             start_time = time.perf_counter()
-            await client.call("CreateProcessInstanceWithResult", request)
+            if has_message:
+                await _run_with_message(client, process_id)
+            else:
+                await client.call("CreateProcessInstanceWithResult", request)
             durations.append(time.perf_counter() - start_time)
 
     await asyncio.gather(*(call_repeatedly(clients[index % len(clients)]) for index in range(callers)))
     return durations
 
 
-async def start_instances(clients: list[Client], process_id: str, count: int) -> None:
+def _make_start(process_id: str, variables: str) -> Any:
+    start = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=variables)
+    return messages.CreateProcessInstanceWithResultRequest(request=start, requestTimeout=RESULT_TIMEOUT_MS)
+
+
+async def _run_with_message(client: Client, process_id: str) -> None:
+    key = uuid.uuid4().hex
+    result = client.call("CreateProcessInstanceWithResult", _make_start(process_id, VARIABLES.replace(ORDER_ID, key)))
+    message = messages.PublishMessageRequest(name=MESSAGE, correlationKey=key, timeToLive=RESULT_TIMEOUT_MS)
+    await client.call("PublishMessage", message)
+    await result
+
+
+async def start_instances(clients: Sequence[Client], process_id: str, count: int) -> None:
     """Start instances without waiting for their results."""
     request = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=VARIABLES)
     remaining = count
@@ -86,38 +84,40 @@ async def start_instances(clients: list[Client], process_id: str, count: int) ->
 
 async def work(client: Client, job_type: str, *, streams: bool) -> None:
     """Complete jobs of one type as they come."""
-    in_progress: set[asyncio.Task[None]] = set()
-
-    async def complete(job_key: int) -> None:
-        await client.call("CompleteJob", messages.CompleteJobRequest(jobKey=job_key, variables='{"done":true}'))
+    in_progress: set[asyncio.Future[None]] = set()
 
     def start_job(job: Any) -> None:
-        task = asyncio.create_task(complete(job.key))
-        in_progress.add(task)
-        task.add_done_callback(in_progress.discard)
+        request = messages.CompleteJobRequest(jobKey=job.key, variables='{"done":true}')
+        completion = asyncio.ensure_future(client.call("CompleteJob", request))
+        in_progress.add(completion)
+        completion.add_done_callback(in_progress.discard)
+
+    def start_jobs(response: Any) -> None:
+        for job in response.jobs:
+            start_job(job)
 
     if streams:
         stream = messages.StreamActivatedJobsRequest(type=job_type, worker="load", timeout=60_000)
-        async for job in client.call("StreamActivatedJobs", stream):
-            start_job(job)
+        await client.read("StreamActivatedJobs", stream, start_job)
         return
     poll = messages.ActivateJobsRequest(
         type=job_type, worker="load", timeout=60_000, maxJobsToActivate=64, requestTimeout=10_000
     )
     while True:
-        async for response in client.call("ActivateJobs", poll):
-            for job in response.jobs:
-                start_job(job)
+        await client.read("ActivateJobs", poll, start_jobs)
 
 
 async def _main(options: argparse.Namespace) -> None:
     if options.role == "workers":
         types = options.job_types.split(",")
         await asyncio.gather(
-            *(work(Client(options.address, options.folder), job_type, streams=options.streams) for job_type in types)
+            *(
+                work(StockClient(options.address, options.folder), job_type, streams=options.streams)
+                for job_type in types
+            )
         )
         return
-    clients = [Client(options.address, options.folder) for _ in range(min(options.callers, CHANNELS))]
+    clients = [StockClient(options.address, options.folder) for _ in range(min(options.callers, CHANNELS))]
     if options.start:
         await start_instances(clients, options.process, options.start)
         return

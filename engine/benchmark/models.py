@@ -6,17 +6,26 @@ from itertools import pairwise
 
 ONE_TASK = ("work",)
 ORDER = ("payment", "stock", "notify")
-VARIABLES = '{"orderId":"o-12345","amount":99.5,"customer":{"name":"Ada","country":"SE"}}'
+MESSAGE = "paid"
+ORDER_ID = "o-12345"
+VARIABLES = '{"orderId":"' + ORDER_ID + '","amount":99.5,"customer":{"name":"Ada","country":"SE"}}'
+_MESSAGE = (
+    f'<message id="message" name="{MESSAGE}"><extensionElements><zeebe:subscription correlationKey="=orderId"/>'
+    "</extensionElements></message>"
+)
 
 
-def model(process_id: str, job_types: tuple[str, ...]) -> bytes:
-    """Return a process with a service task for each job type, one after the other."""
+def model(process_id: str, job_types: tuple[str, ...], *, has_message: bool = False) -> bytes:
+    """Return a process with a service task for each job type, one after the other. It may first await a message."""
     steps = ["start", *job_types, "end"]
     tasks = "".join(
         f'<serviceTask id="{job_type}"><extensionElements><zeebe:taskDefinition type="{job_type}"/>'
         "</extensionElements></serviceTask>"
         for job_type in job_types
     )
+    if has_message:
+        steps.insert(1, "receive")
+        tasks += '<receiveTask id="receive" messageRef="message"/>'
     flows = "".join(
         f'<sequenceFlow id="{source}-{target}" sourceRef="{source}" targetRef="{target}"/>'
         for source, target in pairwise(steps)
@@ -25,5 +34,5 @@ def model(process_id: str, job_types: tuple[str, ...]) -> bytes:
         '<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" '
         'xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="http://example.com/benchmark">'
         f'<process id="{process_id}" isExecutable="true"><startEvent id="start"/>{tasks}<endEvent id="end"/>{flows}'
-        "</process></definitions>"
+        f"</process>{_MESSAGE if has_message else ''}</definitions>"
     ).encode()

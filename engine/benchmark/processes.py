@@ -14,8 +14,11 @@ def process_tree(pid: int) -> list[int]:
     """Return the ids of a process and all its descendants."""
     pids = [pid]
     for parent in pids:
-        for children in Path(f"/proc/{parent}/task").glob("*/children"):
-            pids += [int(child) for child in children.read_text().split()]
+        # A process or one of its threads may end meanwhile.
+        with suppress(FileNotFoundError, ProcessLookupError):
+            for thread in Path(f"/proc/{parent}/task").iterdir():
+                with suppress(FileNotFoundError, ProcessLookupError):
+                    pids += [int(child) for child in (thread / "children").read_text().split()]
     return pids
 
 
@@ -23,6 +26,13 @@ def has_argument(pid: int, argument: str) -> bool:
     """Return whether a process runs and has this argument."""
     with suppress(FileNotFoundError, ProcessLookupError):
         return argument in Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+    return False
+
+
+def has_name(pid: int, name: str) -> bool:
+    """Return whether a process runs a program of this name."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return Path(f"/proc/{pid}/comm").read_text().strip() == name
     return False
 
 
@@ -37,12 +47,12 @@ def cpu_seconds(pids: list[int]) -> float:
     return ticks / TICKS_PER_SECOND
 
 
-def memory_mb(pids: list[int]) -> float:
+def memory_mb(pids: list[int], field: str = "VmRSS") -> float:
     """Return the resident memory of processes in MB. Shared pages count in each of them."""
     kibibytes = 0
     for pid in pids:
         lines = Path(f"/proc/{pid}/status").read_text().splitlines()
-        kibibytes += int(next(line for line in lines if line.startswith("VmRSS:")).split()[1])
+        kibibytes += int(next(line for line in lines if line.startswith(field)).split()[1])
     return kibibytes * 1024 / 1e6
 
 

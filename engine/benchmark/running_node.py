@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import select
 import signal
 import socket
 import subprocess
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import grpc
@@ -15,13 +17,22 @@ from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 from benchmark.credentials import AUDIENCE, write_credentials
-from benchmark.processes import cpu_seconds, free_port, has_argument, memory_mb, process_tree, proportional_memory_mb
+from benchmark.processes import (
+    cpu_seconds,
+    free_port,
+    has_argument,
+    has_name,
+    memory_mb,
+    process_tree,
+    proportional_memory_mb,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-START_SECONDS = 60
+START_SECONDS = 180
 STOP_SECONDS = 60
+NODE, LOG_SERVER, VIEW = "node", "log server", "view"
 
 
 class RunningNode:
@@ -71,14 +82,31 @@ class RunningNode:
     def measure_snapshot_peak_mb(self) -> float:
         """Take a snapshot, and return the most memory that node, log server and its writer had together."""
         peak = 0.0
-        with socket.socket(socket.AF_UNIX) as management:
-            management.connect(str(self.folder / "data" / "management.sock"))
-            management.sendall(b"POST /snapshot HTTP/1.1\r\n\r\n")
+        with self._ask("POST /snapshot") as management:
             while not select.select([management], [], [], 0.05)[0]:
                 peak = max(peak, proportional_memory_mb(self._list_engine()))
             if not (response := management.recv(1024)).startswith(b"HTTP/1.1 200"):
                 raise RuntimeError(f"The snapshot failed: {response!r}")
         return peak
+
+    def read_status(self) -> Any:
+        """Return the status of the management interface."""
+        return json.loads(self._get("/status"))
+
+    def read_metric(self, name: str) -> float:
+        """Return the value of a metric without labels."""
+        return float(self._get("/metrics").partition(f"\nflowplane_engine_{name} ")[2].split()[0])
+
+    def _get(self, path: str) -> str:
+        with self._ask(f"GET {path}") as management, management.makefile() as response:
+            return response.read().partition("\n\n")[2]
+
+    def _ask(self, request: str) -> socket.socket:
+        management = socket.socket(socket.AF_UNIX)
+        management.settimeout(STOP_SECONDS)
+        management.connect(str(self.folder / "data" / "management.sock"))
+        management.sendall(f"{request} HTTP/1.1\r\n\r\n".encode())
+        return management
 
     def kill(self) -> None:
         """Kill the node."""
@@ -87,9 +115,11 @@ class RunningNode:
 
     def kill_with_log_server(self) -> None:
         """Kill both at once, so that the log server cannot hand over."""
+        if self._process.poll() is not None:
+            return
         self._process.send_signal(signal.SIGSTOP)
-        for pid in process_tree(self._process.pid):
-            if pid != self._process.pid:
+        for pid in self.list_processes()[1:]:
+            with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         self.kill()
 
@@ -101,23 +131,46 @@ class RunningNode:
     def deploy(self, *models: bytes) -> None:
         """Deploy BPMN files."""
         resources = [messages.Resource(name=f"{index}.bpmn", content=model) for index, model in enumerate(models)]
-        self.call("DeployResource", messages.DeployResourceRequest(resources=resources), timeout=10)
+        self.call("DeployResource", messages.DeployResourceRequest(resources=resources), timeout=60)
 
     def cpu_seconds(self) -> float:
         """Return the CPU time of node and log server so far."""
         return cpu_seconds(self._list_engine())
 
+    def cpu_seconds_by_role(self) -> dict[str, float]:
+        """Return the CPU times so far. The process that writes a snapshot counts as the node."""
+        engine = self._list_engine()
+        log_server = [pid for pid in engine if has_name(pid, "nats-server")]
+        node = [pid for pid in engine if pid not in log_server]
+        return {NODE: cpu_seconds(node), LOG_SERVER: cpu_seconds(log_server), VIEW: cpu_seconds(self.list_view())}
+
+    def list_processes(self) -> list[int]:
+        """Return the id of the node's process, and those of its descendants."""
+        return process_tree(self._process.pid)
+
     def list_view(self) -> list[int]:
         """Return the id of the view's process, if it runs."""
-        return [pid for pid in process_tree(self._process.pid) if has_argument(pid, "flowplane_engine.view")]
+        return [pid for pid in self.list_processes() if has_argument(pid, "flowplane_engine.view")]
 
     def _list_engine(self) -> list[int]:
         view = self.list_view()
-        return [pid for pid in process_tree(self._process.pid) if pid not in view]
+        return [pid for pid in self.list_processes() if pid not in view]
 
-    def memory_mb(self, *, with_log_server: bool) -> float:
-        """Return the memory of the node, with its log server or without."""
-        return memory_mb(self._list_engine() if with_log_server else [self._process.pid])
+    def memory_mb(self) -> float:
+        """Return the memory of node and log server."""
+        return memory_mb(self._list_engine())
+
+    def peak_memory_mib(self) -> float:
+        """Return the highest RSS of the node's own process since its start."""
+        return memory_mb([self._process.pid], "VmHWM") * 1e6 / 2**20
+
+    def disk_mb(self) -> float:
+        """Return the size of the node's data."""
+        size = 0
+        for file in (self.folder / "data").rglob("*"):
+            with suppress(FileNotFoundError):
+                size += file.stat().st_size
+        return size / 1e6
 
     def _is_ready(self) -> bool:
         try:

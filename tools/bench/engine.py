@@ -5,6 +5,7 @@ With options, which are those of `engine/benchmark`, only that benchmark runs.
 
 from __future__ import annotations
 
+import argparse
 import contextlib
 import json
 import os
@@ -19,28 +20,44 @@ import requests
 from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-from embedded.engine import SOURCE
+from embedded.engine import SOURCE, provide_engine
 from embedded.environment import chosen_ports
+from embedded.home import prepare_cache
 from embedded.http_client import UserClient, wait_for
 from embedded.machine import prepare_machine, running
 from embedded.processes import run
 from embedded.setup import CHECKOUT
 from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
+from tools.bench.first_demo import BASELINE
 from tools.bench.idle_clusters import measure_idle_clusters
+from tools.bench.releases import build_release
 
 DEMOS = 3
 
 
 def main() -> int:
     """Measure, and let the engine's benchmark print one table of everything."""
-    with temporary_home() as home:
-        release = prepare_machine(home, chosen_ports()).binaries.engine
+    programs = _provide_programs()
     options = sys.argv[1:] or [
         "--more-figures",
         json.dumps([_measure_creation(), _measure_demo(), *measure_idle_clusters()]),
     ]
-    command = [sys.executable, "-m", "benchmark", "--program", str(release / "flowplane-engine"), *options]
+    command = [sys.executable, "-m", "benchmark", *programs, *options]
     return subprocess.run(command, cwd=SOURCE, check=False).returncode
+
+
+def _provide_programs() -> list[str]:
+    """Install only what the chosen parts run, and return the options that name it."""
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("--only")
+    parser.add_argument("-h", "--help", action="store_const", const="", dest="only")
+    only = parser.parse_known_args()[0].only
+    with temporary_home() as home:
+        prepare_cache(home)
+        programs = {"program": provide_engine(home.cache) / "flowplane-engine"}
+        if only is None or "hot-path" in only or "small" in only:
+            programs["baseline"] = build_release(BASELINE, home.cache) / "flowplane-engine"
+    return [f"--{name}={path}" for name, path in programs.items()]
 
 
 def _measure_creation() -> dict[str, object]:

@@ -1,0 +1,49 @@
+"""The benchmark's light client counts only what a server has answered, and its figures follow from the CPU times."""
+
+import asyncio
+
+import pytest
+from benchmark.clients import CallFailed, LightClient
+from benchmark.costs import Cost
+from benchmark.credentials import write_credentials
+from benchmark.figures import table
+from benchmark.scaling import list_figures
+from flowplane_engine.rpc import CertificateFiles, Method, RpcServer
+from flowplane_engine.rpc.status import RpcError, RpcStatus
+from pyzeebe.proto.gateway_pb2 import ActivatedJob, CompleteJobRequest
+
+
+def test_light_client_reads_long_responses_and_errors(tmp_path):
+    (tmp_path / "token").write_text(write_credentials(tmp_path))
+    job, received = ActivatedJob(variables="x" * 40_000), []
+
+    async def answer(_request):
+        return job
+
+    async def refuse(_request):
+        raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, "It is 100 % full.")
+
+    async def run():
+        paths = {f"/gateway_protocol.Gateway/{it.__name__}": Method(CompleteJobRequest, it) for it in (answer, refuse)}
+        server = RpcServer(paths)
+        await server.start("127.0.0.1", 0, CertificateFiles(tmp_path / "tls.crt", tmp_path / "tls.key"))
+        client = await LightClient.connect(f"127.0.0.1:{server.port}", tmp_path)
+        # The second method shifts the header table under the first one's cached block.
+        for _ in range(2):
+            await asyncio.gather(*(client.call("answer", CompleteJobRequest(), received.append) for _ in range(3)))
+            with pytest.raises(CallFailed, match="100 % full"):
+                await client.call("refuse", CompleteJobRequest())
+        await client.close()
+        await server.stop(0)
+
+    asyncio.run(run())
+    assert received == [job.SerializeToString()] * 6
+
+
+def test_capacity_is_derived_from_the_busiest_process():
+    one = Cost(1000, cpu={("node", 0): 0.9, ("log server", 0): 0.1, ("view", 0): 0.45})
+    three = Cost(2000, cpu={("node", 0): 0.5, ("node", 1): 0.6, ("log server", 0): 0.4, ("view", 0): 0.9})
+    figures = list_figures("three-saturated", three, one)
+    assert [figure.value for figure in figures] == pytest.approx([0.75, 3, 2])
+    assert "missed by 13%" in figures[2].row()
+    assert table(figures).endswith("goals met: 1 of 2")
