@@ -220,9 +220,9 @@ class EventCatcher:
         return [it for state in states for it in state.signal_subscriptions.get(name, {}).values()]
 
     def _list_subscriptions(self, name: str) -> list[SignalSubscription] | None:
-        """Return a signal's subscriptions, or None if it must be postponed. Its repetitions keep their order."""
+        """Return a signal's subscriptions, or None if it must be postponed. Later signals then wait for it."""
         state = self._state
-        if any(it.signal.name == name for it in state.signals):
+        if state.signals:
             return None
         while state.pages.load_receivers(name, 0, RECEIVERS_AT_ONCE) < inf:
             # A node of an earlier release has them all in memory, so they fit.
@@ -253,11 +253,13 @@ class EventCatcher:
         """Return the next portion of the first postponed signal's subscriptions. It is no longer owed to them."""
         state, owed = self._state, self._state.signals[0]
         limit = min(RECEIVERS_AT_ONCE, MAX_WRITTEN_BYTES // (len(owed.signal.variables) + 1) or 1)
-        until = int(min(state.pages.load_receivers(owed.signal.name, owed.after, limit), owed.until))
+        until = owed.until or state.last_key
+        end = int(min(state.pages.load_receivers(owed.signal.name, owed.after, limit), until))
         waiting = state.signal_subscriptions.get(owed.signal.name, {})
-        keys = sorted(key for key in waiting if owed.after < key <= until)[:limit]
-        self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else until))
-        return [waiting[key] for key in keys]
+        keys = sorted(key for key, it in waiting.items() if owed.after < key <= end and not _is_start(it))[:limit]
+        self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else end, until))
+        # Start events come first, because a deployment gives them new keys.
+        return [*(() if owed.after else filter(_is_start, waiting.values())), *(waiting[key] for key in keys)]
 
     def continue_signal(self) -> None:
         """Deliver the first postponed signal to its next receivers."""
@@ -268,7 +270,7 @@ class EventCatcher:
     def _deliver_signal(self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal) -> None:
         if subscriptions is None:
             require_format(self._tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
-            self._tokens.emit(SignalPostponed(signal, 0, self._state.last_key))
+            self._tokens.emit(SignalPostponed(signal, 0, 0 if self._state.signals else self._state.last_key))
         for subscription in subscriptions or ():
             if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
                 receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key

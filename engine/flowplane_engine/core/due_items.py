@@ -66,10 +66,10 @@ class DueItems:
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
                 state.due.schedule(timer, timer.due)
-        may_load = self._tokens.budgets.room.max_growth is None
+        has_room = self._tokens.budgets.room.max_growth is None
         # Those that must wait make no events.
         for _ in range(10 * MAX_DUE_EVENTS):
-            if not may_go_on() or (item := state.due.take(state.now, may_load=may_load)) is None:
+            if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
                 break
             self._run(*item)
         if state.signals:

@@ -30,17 +30,17 @@ class DueTimes:
     @property
     def first(self) -> int | None:
         """The earliest time."""
-        first = self._find_on_disk() or next(iter(self._heap), None)
+        first = self._find_on_disk(with_timers=True) or next(iter(self._heap), None)
         return None if first is None else first[0]
 
-    def _find_on_disk(self) -> tuple[int, int, int] | None:
+    def _find_on_disk(self, *, with_timers: bool) -> tuple[int, int, int] | None:
         """Return the earliest entry, if that is paged out."""
-        paged = self._pages.find_due() if self._pages.totals.pages else None
+        paged = self._pages.find_due(with_timers=with_timers) if self._pages.totals.pages else None
         return paged if paged and (not self._heap or paged[:2] <= self._heap[0]) else None
 
-    def take(self, now: int, *, may_load: bool) -> tuple[int, int] | None:
+    def take(self, now: int, *, loads_timers: bool) -> tuple[int, int] | None:
         """Remove and return the earliest time and its key, if it has come."""
-        if may_load and (paged := self._find_on_disk()) and paged[0] <= now:
+        if (paged := self._find_on_disk(with_timers=loads_timers)) and paged[0] <= now:
             self._pages.take(paged[2])
         return heapq.heappop(self._heap) if self._heap and self._heap[0][0] <= now else None
 

@@ -411,7 +411,10 @@ class LogPurged(Event, tag=42):
 
 
 class SignalPostponed(Event, tag=43):
-    """A signal has too many receivers on disk. It is still owed to the subscriptions with the keys in this range."""
+    """A signal has too many receivers on disk, or follows one that has.
+
+    It is owed to the subscriptions with the keys in this range. `until` is 0 while it waits for earlier signals.
+    """
 
     signal: DeliverSignal
     after: int
@@ -419,9 +422,10 @@ class SignalPostponed(Event, tag=43):
 
 
 class SignalContinued(Event, tag=44):
-    """The first postponed signal has reached the subscriptions up to this key."""
+    """The first postponed signal has reached the subscriptions up to the key `after`."""
 
     after: int
+    until: int
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -67,7 +67,7 @@ class Eviction:
         roots = [
             it
             for it in filter(_read_size, state.instances.values())
-            if it.key != it.element.process.key and it.key not in state.stopped
+            if it.key != it.element.process.key and it.key not in state.stopped and it.key not in pages.pinned
         ]
         _evict([it for it in roots if it.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
         heavy = [it for it in roots if _HEAVY_BYTES < it.tree_size <= LARGE_BYTES]

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance, Wait
     from flowplane_engine.core.state import State
 
-_PORTION: Final = 10_000
+_PORTION: Final = 5000
 
 
 def list_roots(state: State) -> list[ElementInstance]:
@@ -61,10 +61,11 @@ def list_user_tasks(state: State) -> Iterator[Job]:
     after, last_key = 0, state.last_key
     copies: dict[int, Wait] = {}
     while keys := _list_next(state, state.user_tasks, ("user tasks",), after, last_key):
-        for after in keys:
-            if (page := state.pages.find_page(after)) and after not in copies:
+        after = keys[-1]
+        for key in sorted(keys, key=state.pages.find_page):
+            if (page := state.pages.find_page(key)) and key not in copies:
                 copies = state.pages.copy_waits(page)
-            if isinstance(task := copies[after] if page else state.user_tasks.get(after), Job):
+            if isinstance(task := copies[key] if page else state.user_tasks.get(key), Job):
                 yield task
 
 

@@ -11,7 +11,17 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core import page_rows, row_mapping
 from flowplane_engine.core.instances import ElementInstance, Job
-from flowplane_engine.core.page_rows import KEYS, MAX_RANK, START, Kind, Page, Totals, common_digest, digest
+from flowplane_engine.core.page_rows import (
+    KEYS,
+    MAX_RANK,
+    START,
+    Kind,
+    Page,
+    PagesFailed,
+    Totals,
+    common_digest,
+    digest,
+)
 from flowplane_engine.core.topics import FEW_ENTRIES
 
 if TYPE_CHECKING:
@@ -35,6 +45,7 @@ class Pages:
 
     Attributes:
         loaded_bytes: the memory of all that was loaded so far.
+        pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
     store: PageStore
@@ -43,6 +54,7 @@ class Pages:
         self.totals = Totals()
         self.loaded_bytes = 0
         self.is_from_checkpoint = False
+        self.pinned: set[int] = set()
         self._state = state
         # By group: the first entry, where it is known.
         self._first_due: dict[tuple[str, ...], tuple[int, int, int]] = {}
@@ -181,11 +193,11 @@ class Pages:
         count = self._take_some(page for _, _, page in entries[:limit])
         return entries[count][1] - 1 if count < len(entries) else inf
 
-    def find_due(self) -> tuple[int, int, int] | None:
+    def find_due(self, *, with_timers: bool) -> tuple[int, int, int] | None:
         """Return the earliest time on disk that no pause holds, its key and its page."""
         entries = []
         for group in self.count("due"):
-            if self._state.paused.isdisjoint(group):
+            if self._state.paused.isdisjoint(group) and (with_timers or not group):
                 if group not in self._first_due:
                     self._first_due[group] = self._find_first(common_digest("due", *group), 1)[0]
                 entries.append(self._first_due[group])
@@ -239,6 +251,13 @@ class Pages:
             return 0
         found = self.store.find(KEYS, (0, key - 1), 1) if self.totals.pages else ()
         return found[0][2] if found and found[0][1] == key else 0
+
+    def has(self, key: int) -> bool:
+        """Like `find_page`, for a caller that cannot handle a failure. The next batch meets that again."""
+        try:
+            return bool(self.find_page(key))
+        except PagesFailed:
+            return False
 
     def list_entries(self, *name: str, after: int = 0) -> Iterator[tuple[int, int, int]]:
         """Yield the entries of a name without ranks, after a key."""

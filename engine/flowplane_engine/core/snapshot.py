@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 from flowplane_engine.core import row_mapping
 from flowplane_engine.core import snapshot_rows as rows
 from flowplane_engine.core.events import ControlsChanged, RemoteSubscribed
-from flowplane_engine.core.instances import ElementInstance
+from flowplane_engine.core.instances import FEW_CHILDREN, ElementInstance
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.page_rows import add_pages
 from flowplane_engine.core.state import State
@@ -102,7 +102,7 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
             if not row.kept_in:
                 make_room(size)
                 size = 0
-            state.pages.load(row.kept_in or row.parent_key)
+            _load_again(state, row.kept_in or row.parent_key)
             size += _ROW_BYTES + len(row.variables) + sum(map(len, row.items or ()))
             yield row
 
@@ -114,7 +114,7 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
 
     instances = row_mapping.build_instances(state.processes, state.instances, list_rows())
     for row in rows.unpack(tables.waits, rows.WAITS):
-        state.pages.load(key := row.owner_key)
+        _load_again(state, key := row.owner_key)
         if key in state.processes:
             state.instances.setdefault(key, ElementInstance(key, state.processes[key].root, None))
         elif key not in state.instances:
@@ -122,3 +122,12 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
         state.restore_wait(row_mapping.build_wait(state.instances[key], row))
         make_room(_ROW_BYTES)
     read_until(0)
+    state.pages.pinned.clear()
+
+
+def _load_again(state: State, key: int) -> None:
+    """Wide trees whose rows alternate would be paged for each row. Such rows were in memory together, so they fit."""
+    before = len(state.instances)
+    state.pages.load(key)
+    if len(state.instances) > before + FEW_CHILDREN:
+        state.pages.pinned.add(state.instances[key].root.key)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
 from typing import TYPE_CHECKING
 
 from flowplane_engine.gateway.arguments import (
@@ -24,6 +26,10 @@ from flowplane_engine.rpc.trace_context import TRACEPARENT
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
+
+# Clients commonly give up after ten seconds, and would send the signal again.
+_SIGNAL_SECONDS = 5.0
+_POLL_SECONDS = 0.02
 
 
 class EventCalls:
@@ -71,6 +77,12 @@ class EventCalls:
             raise invalid_argument("The signal's name is missing.")
         variables = read_variables(request.variables)
         key = await self._partition.submit(self._partition.engine.broadcast_signal, request.signalName, variables)
+        # The client's next command may depend on a signal that is delivered in portions.
+        partition, deadline = self._partition, time.monotonic() + _SIGNAL_SECONDS
+        while time.monotonic() < deadline:
+            if not any(it.signals for it in (partition.engine.state, *partition.room.list_others())):
+                break
+            await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
 
     async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:

@@ -71,7 +71,9 @@ class InstanceCalls:
                 end = await self._partition.wait_for_end(instance.key)
         except TimeoutError:
             message = f"The process instance {instance.key} has not completed within {timeout_ms} ms."
-            message += f" {_describe_progress(instance)}"
+            self._partition.check_leading()
+            # It may have been paged out meanwhile.
+            message += f" {_describe_progress(self._partition.engine.state.find_instance(instance.key) or instance)}"
             # The caller may act on these keys.
             await self._partition.wait_for_disk()
             raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None

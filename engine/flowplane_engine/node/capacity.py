@@ -55,12 +55,13 @@ class Capacity:
 
     Attributes:
         is_tight: memory was close to a shortage, or in one, when `shortage` was last found.
+        is_exporting: a snapshot is being written from a page file.
     """
 
     def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
         """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
         self.disk = disk
-        self.is_tight = False
+        self.is_tight = self.is_exporting = False
         self.memory_limit_bytes = memory_limit_bytes
         self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
         self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
@@ -100,18 +101,13 @@ class Capacity:
     @property
     def is_forked(self) -> bool:
         """Whether a snapshot is being written. Only one is at a time, because each fork may double the node."""
-        return self._fork is not None and not self._fork.has_ended
+        return self.is_exporting or (self._fork is not None and not self._fork.has_ended)
 
     def fork(self, work: Callable[[], None], rows: int) -> BackgroundWork | None:
         """Start a process that copies a page for each of these rows, if the size allows for it and while it does."""
         used = self.memory_bytes
         self._fork_bytes = min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE)
         self._fork = BackgroundWork(work) if used + self._fork_bytes <= self._own_bytes else None
-        return self._fork
-
-    def spawn(self, command: list[str]) -> BackgroundWork:
-        """Like `fork`, for a program that needs little memory, whatever the size of the state."""
-        self._fork, self._fork_bytes = BackgroundWork(lambda: os.execv(command[0], command)), 0  # noqa: S606
         return self._fork
 
     def note_growth(self, size: int) -> None:
@@ -125,7 +121,7 @@ class Capacity:
             return_free_memory()
             used = self.memory_bytes
         # On a busy machine, a fork lasts long enough for the node to grow into its room.
-        if self._fork is not None and self._fork_bytes and used + self._fork_bytes > self._own_bytes:
+        if self._fork is not None and used + self._fork_bytes > self._own_bytes:
             self._fork.cancel()
         self.is_tight = used >= self._tight_bytes
         if self.disk.is_full:

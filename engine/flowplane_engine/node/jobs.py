@@ -98,6 +98,10 @@ class JobDispatcher:
         watch = StreamWatch(request.type, request.limit, lambda: [self._host.engine.state], self._host.read_ms)
         return self.own.stream(Waiter(request, watch))
 
+    def can_serve(self, job_type: str) -> bool:
+        """See `JobSource`."""
+        return self._host.accepts_commands and job_type in self._host.engine.state.ready_jobs
+
     def find_waited_seconds(self, job_type: str) -> float:
         """Return the age of the first job of a type that has ready ones."""
         queue = self._host.engine.state.ready_jobs[job_type]
@@ -108,7 +112,7 @@ class JobDispatcher:
         ready = self._host.engine.state.ready_jobs
         for waiters in (self.own, self.shared) if self._host.accepts_commands else (self.own,):
             for job_type in ready.keys() & waiters.by_type.keys():
-                line = list(waiters.by_type[job_type])
+                line = [it for it in waiters.by_type[job_type] if it.promised is self or not it.is_promised]
                 for place, waiter in enumerate(line):
                     if job_type not in ready:
                         break

@@ -115,9 +115,10 @@ class ReadyJobs:
         for replica in own:
             replica.partition.request_commit()
         for waiter in list(self.waiters.by_type.get(job_type, ())):
-            if not (others := [it for it in ready if it not in own and self._count_free(job_type, it) > 0]):
+            others = [it for it in ready if it not in own and self._count_free(job_type, it) > 0]
+            if not others and len(own) <= 1:
                 return
-            if not (own and waiter.is_promised):
+            if not waiter.is_promised:
                 self._serve(waiter, own + others)
 
     def _serve(self, waiter: Waiter, replicas: list[Replica]) -> None:
@@ -128,7 +129,7 @@ class ReadyJobs:
                 continue
             self._last_asked[job_type] = replica.id
             if replica.partition.accepts_commands:
-                waiter.is_promised = True
+                waiter.promised = replica.partition.jobs
                 return
             count = min(room, self._count_free(job_type, replica))
             self._asked[job_type, replica.id] += count

@@ -57,8 +57,8 @@ class Snapshotting:
         self.viewed_position: int | None = None
         self._snapshots = snapshots
         self._paging = paging
-        # The position of a checkpoint that an export has yet to open.
-        self._awaited: int | None = None
+        # The position of the checkpoint that is being exported. No other may replace it before the export has begun.
+        self._exported: int | None = None
         self._log = log
         self._capacity = capacity
         self._disk = capacity.disk
@@ -117,7 +117,7 @@ class Snapshotting:
         is_free = self._running is None and not self._capacity.is_forked
         if is_free and (engine.state.wants_snapshot or self._is_due(is_disk_low=is_disk_low)):
             self._take(engine, position)
-        elif self._paging.is_checkpoint_due and (self._awaited is None or self._snapshots.is_begun(self._awaited)):
+        elif self._paging.is_checkpoint_due and (self._exported is None or self._snapshots.is_begun(self._exported)):
             self._paging.write_checkpoint(position, self._written_bytes)
 
     def _take(self, engine: Engine, position: int) -> None:
@@ -128,7 +128,7 @@ class Snapshotting:
         rows = len(state.instances) + len(state.waits) + len(state.messages)
         try:
             if is_paged:
-                self._awaited = position
+                self._exported, self._capacity.is_exporting = position, True
             elif (work := self._capacity.fork(write, rows)) is None:
                 # Callers wait meanwhile, which is better than a node that the kernel kills.
                 write()
@@ -160,7 +160,7 @@ class Snapshotting:
         if self._running is not None:
             self._running.cancel()
             await asyncio.wait([self._running])
-            self._running = self._awaited = None
+            self._end()
 
     def _record_failure(self, position: int, error: Exception) -> None:
         logger.error(
@@ -184,7 +184,7 @@ class Snapshotting:
 
     async def _finish(self, work: BackgroundWork | None, position: int, requested: asyncio.Future[int] | None) -> None:
         try:
-            if self._awaited is not None:
+            if self._exported is not None:
                 work = await self._start_export(position)
             # The batch that the snapshot includes is being written to the log meanwhile.
             while (work and not work.has_ended) or self._log.last_position < position:
@@ -208,14 +208,22 @@ class Snapshotting:
             self._snapshots.discard(position)
             if requested is not None and not requested.done():
                 requested.set_exception(SnapshotFailed())
-            self._running = self._awaited = None
+            self._end()
 
     async def _start_export(self, position: int) -> BackgroundWork:
         # A reader would keep the journal from being emptied, and erased data would stay in it.
-        while self._log.last_position < position or self._paging.file.is_syncing or self._capacity.is_forked:
+        while self._log.last_position < position or self._paging.file.is_syncing:
             await asyncio.sleep(_POLL_SECONDS)
         arguments = map(str, (self._snapshots.path, position, self._snapshots.find_format()))
-        return self._capacity.spawn([*python_command("flowplane_engine.storage.page_export"), *arguments])
+        command = [*python_command("flowplane_engine.storage.page_export"), *arguments]
+        return BackgroundWork(partial(os.execv, command[0], command))
+
+    def _end(self) -> None:
+        if self._exported is not None:
+            self._capacity.is_exporting = False
+            # The page file's journal could not be emptied meanwhile.
+            self._paging.request_checkpoint()
+        self._running = self._exported = None
 
     def _take_again(self, requested: asyncio.Future[int] | None) -> None:
         """Repeat a snapshot whose fork has lost its room."""

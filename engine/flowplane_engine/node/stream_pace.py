@@ -59,7 +59,8 @@ class StreamPace:
         for key, deadline in counted:
             if deadline > (state := self._find_state(key)).now:
                 # A follower may not show the activation yet.
-                if isinstance(job := state.waits.get(key), Job) and (job.is_active or job.is_ready):
+                job = state.waits.get(key)
+                if (job.is_active or job.is_ready) if isinstance(job, Job) else state.pages.has(key):
                     self.unfinished[key] = deadline
                 else:
                     finished += 1

@@ -94,6 +94,8 @@ class StreamWatch:
     def _is_answered(self, sent: _SentJob) -> bool:
         job = self._find(sent.key)
         if job is None:
+            if any(it.pages.has(sent.key) for it in self._list_states()):
+                return False
             # A late completion counts too, unless another worker had the job by then.
             return sent.row is None or sent.row.due in (0, sent.deadline)
         # It has failed, or has got more time. A follower may not show a trial's activation yet.

@@ -6,7 +6,7 @@ import asyncio
 from collections import deque
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -56,12 +56,19 @@ class JobRequest(Generic[T]):
     fetch: Callable[[int, int], Awaitable[list[HandedJob]]] | None = None
 
 
+class JobSource(Protocol):
+    """A partition."""
+
+    def can_serve(self, job_type: str) -> bool:
+        """Return whether this node leads it, and it has ready jobs of a type."""
+
+
 class Waiter:
     """A worker that waits for jobs.
 
     Attributes:
         pending_jobs, pending_bytes: what is handed out or being fetched, and not yet with the worker.
-        is_promised: its next jobs are to come from a partition that this node leads.
+        promised: the partition of this node that has the next turn.
     """
 
     def __init__(
@@ -71,11 +78,17 @@ class Waiter:
         self.watch = watch
         self.pace = pace
         self.is_stream = watch is not None
-        self.is_closed = self.is_expired = self.is_promised = False
+        self.is_closed = self.is_expired = False
+        self.promised: JobSource | None = None
         self.error: Exception | None = None
         self.pending_jobs = self.pending_bytes = 0
         self.arrived: deque[HandedJob] = deque()
         self.has_news = asyncio.Event()
+
+    @property
+    def is_promised(self) -> bool:
+        """Whether other partitions must leave it alone."""
+        return self.promised is not None and self.promised.can_serve(self.request.type)
 
     def find_room(self, waited_seconds: float) -> int:
         """Count the jobs that the worker can be given from a queue whose first job has waited this long."""
@@ -172,7 +185,7 @@ class Waiters:
 
     def note_served(self, waiter: Waiter) -> None:
         """Take a poll out of the queue, and move a stream to its end, so that all get their share."""
-        waiter.is_promised = False
+        waiter.promised = None
         self._remove(waiter)
         if waiter.is_stream:
             self.by_type.setdefault(waiter.request.type, {})[waiter] = None

@@ -26,6 +26,9 @@ def export(folder: Path, position: int, data_format: int) -> None:
             raise SnapshotDamaged("the checkpoint has another position")
         snapshots.write(position, lambda: add_pages(read_tables(head.state), file, checkpoint.totals))
         file.check_entries(checkpoint.entry_sum)
+        # The previous snapshot is about to be the only fallback, and a start from a checkpoint has not read it.
+        snapshots.load_newest()
+        snapshots.set_damaged_aside()
     finally:
         file.close()
 

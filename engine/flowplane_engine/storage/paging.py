@@ -133,6 +133,10 @@ class Paging:
         has_long_log = self._log_bytes >= max(LOG_BYTES_BETWEEN, self._head_bytes)
         return has_long_log or self.file.uncommitted_bytes >= max(_JOURNAL_BYTES, self._head_bytes)
 
+    def request_checkpoint(self) -> None:
+        """Make one due."""
+        self._log_bytes += LOG_BYTES_BETWEEN + self._head_bytes
+
     def write_checkpoint(self, position: int, log_bytes: int) -> bool:
         """Save the state as of a record, for `confirm`. If nothing is paged out, delete the files and return false."""
         assert self._attached is not None

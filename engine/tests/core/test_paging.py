@@ -85,7 +85,7 @@ def describe(engine):
         **read_rows(engine),
         "counts": (listings.count_instances(state), listings.count_waits([state]), state.count_elements()),
         "ready": {name: queue.total for name, queue in state.ready_jobs.items()},
-        "tasks": [(it.key, it.process_instance.variables) for it in listings.list_user_tasks(state)],
+        "tasks": sorted((it.key, it.process_instance.variables) for it in listings.list_user_tasks(state)),
         "instance keys": {it: listings.list_instance_keys(state, it, 0, state.last_key) for it in state.latest},
         "message keys": [listings.list_message_keys(state, "paid", it, 0, state.last_key) for it in (None, "1")],
         "unreceived": (state.messages.unreceived_bytes, state.messages.unreceived_by_name),
@@ -163,6 +163,24 @@ def test_a_signal_reaches_many_receivers_on_disk_in_portions_and_once(stores, mo
     assert sum(isinstance(it, SignalContinued) for it in scenario.log) == 3
     scenario.restore_from_snapshot()
     assert scenario.active() == ["first"] + ["second"] * 10
+
+
+@pytest.mark.parametrize("second", ["first", "other"])
+def test_a_signal_does_not_overtake_one_that_is_delivered_in_portions(stores, monkeypatch, second):
+    monkeypatch.setattr(catching, "RECEIVERS_AT_ONCE", 4)
+    started = b.process(b.start(event=b.signal("first")), b.service_task("work"), process_id="started")
+    model = b.process(b.start(), b.catch("a", b.signal("first")), b.catch("b", b.signal(second)))
+    scenario = Scenario(model, started, checks_each_command=False)
+    keys = {scenario.start() for _ in range(10)}
+    page_out(stores.attach(scenario.engine).state)
+
+    scenario.signal("first")
+    scenario.signal(second)
+    scenario.do(scenario.engine.deploy, [("model.bpmn", started + b" ")])
+    scenario.wait(0)
+
+    assert scenario.results.keys() == keys
+    assert scenario.jobs() == ["work"] * (1 + (second == "first"))
 
 
 def test_a_version_without_instances_in_memory_is_not_kept_compiled(stores):

@@ -5,6 +5,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.settings import read_settings
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.cluster.client import Client
 from tests.core.partitions import key_at
 from tests.node.process import NodeProcess, run_command
 
@@ -101,3 +102,13 @@ def test_a_wrong_layout(options, words, capsys):
         read_settings(["--data", "here", *options], {})
 
     assert words in capsys.readouterr().err
+
+
+def test_a_polling_worker_gets_the_jobs_of_all_partitions_in_rotation(node):
+    node.deploy()
+    for _ in range(12):
+        node.create()
+
+    jobs = [job for _ in range(3) for job in Client({0: node}).poll("pay", limit=1, wait_ms=60_000)]
+
+    assert {partition_of_key(job.key) for job in jobs} == {1, 2, 3}
