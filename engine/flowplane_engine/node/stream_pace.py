@@ -46,7 +46,9 @@ class StreamPace:
         """Return how much of its room it may fill from a queue whose first job has waited this long."""
         now = time.monotonic()
         if now - self._counted_at > len(self.unfinished) * _PAUSE_FOR_EACH_JOB_SECONDS:
-            self._finished = self._finished * math.exp(self._counted_at - now) + self._drop_finished()
+            finished = self._finished * math.exp(self._counted_at - now) + self._drop_finished()
+            # A worker has not become slower by having nothing to do.
+            self._finished = finished if self.unfinished else max(finished, self._finished)
             self._counted_at = now
         allowance, held = _MIN_ALLOWANCE + int(self._finished), len(self.unfinished)
         if held < allowance:
