@@ -74,6 +74,9 @@ def start_repair(request: _Request, body: schemas.NewRepair) -> schemas.Repair |
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    if not request.view.repairs.make_room(len(instances)):
+        detail = "Too many repairs are running. Nothing was changed. Wait for them, or stop some."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     return _describe(request, request.view.repairs.add(_narrow(request, body, instances), instances, body.requested_by))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -36,6 +37,11 @@ SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
 _IS_RUNNING: Final = "EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"
 _OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
+# Every view and every backup has them all.
+MAX_REPAIRS: Final = 2000
+MAX_ITEMS: Final = 1_000_000
+_ENDED: Final = f"""
+SELECT id, (SELECT count(*) FROM repair_items WHERE repair = id) FROM repairs WHERE NOT {_IS_RUNNING} ORDER BY id"""
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
@@ -62,6 +68,23 @@ class RepairRunner:
         self._follower = follower
         self._send = send
         self._has_work = asyncio.Event()
+
+    def make_room(self, instance_count: int) -> bool:
+        """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
+        database, deleted = self._database, []
+        repairs, items = database.execute(
+            "SELECT count(*), (SELECT count(*) FROM repair_items) FROM repairs"
+        ).fetchone()
+        with closing(database.execute(_ENDED)) as ended:
+            while repairs >= MAX_REPAIRS or items + instance_count > MAX_ITEMS:
+                if (oldest := ended.fetchone()) is None:
+                    return False
+                deleted.append(oldest[:1])
+                repairs, items = repairs - 1, items - oldest[1]
+        with transaction(database):
+            database.executemany("DELETE FROM repair_items WHERE repair = ?", deleted)
+            database.executemany("DELETE FROM repairs WHERE id = ?", deleted)
+        return True
 
     def add(self, action: AnyAction, instances: Sequence[int], requested_by: str) -> int:
         """Store a repair and return its id."""
