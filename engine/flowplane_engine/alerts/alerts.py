@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts.deliveries import Deliveries
 from flowplane_engine.alerts.evaluator import Evaluator
+from flowplane_engine.alerts.unreplicated import UnreplicatedAlerts
 from flowplane_engine.connectors.base.channel import Channel
 from flowplane_engine.connectors.registry import CHANNELS
 from flowplane_engine.contract.protocol import Section
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 _MAX_INTERVAL_SECONDS: Final = 10.0
 _LOOKS_PER_DELAY: Final = 4
 _DELETION_SECONDS: Final = 3600.0
+_CLOSING_SECONDS: Final = 30.0
 
 
 class Alerts:
@@ -45,6 +47,8 @@ class Alerts:
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
         self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
         self.deliveries = Deliveries(database, settings.networks)
+        self._unreplicated = UnreplicatedAlerts(database, store, self.evaluator, self.deliveries)
+        self.deliveries.on_unreplicated = self._unreplicated.note
         self._store = store
         self._is_running = False
         self._database = database
@@ -96,6 +100,14 @@ class Alerts:
 
     async def watch(self) -> None:
         """Look for stalls until this is cancelled. A standby does so too, so that no delay begins again with `run`."""
+        await asyncio.gather(self._evaluate(), self._close_lost())
+
+    async def _close_lost(self) -> None:
+        while True:
+            await self._unreplicated.close_lost(self.webhooks, self._follower.progress.now)
+            await asyncio.sleep(_CLOSING_SECONDS)
+
+    async def _evaluate(self) -> None:
         follower = self._follower
         while True:
             await asyncio.sleep(self._interval_seconds)

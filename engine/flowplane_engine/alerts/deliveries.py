@@ -62,6 +62,7 @@ class Deliveries:
 
     Attributes:
         replicate: returns when the log servers have the queues, so that a successor repeats a message with its id.
+        on_unreplicated: gets the ids of the webhook and the alert before a message goes out without that.
     """
 
     def __init__(self, database: sqlite3.Connection, networks: Sequence[str]) -> None:
@@ -70,6 +71,7 @@ class Deliveries:
         self._database = database
         self._networks = networks
         self.replicate: Callable[[], Awaitable[None]] | None = None
+        self.on_unreplicated: Callable[[str, int], None] = lambda *_: None
         self._senders: dict[str, Sender] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
@@ -132,17 +134,23 @@ class Deliveries:
             self._has_work[webhook_id].set()
 
     async def _send(self, webhook: Channel, delivery: int) -> tuple[int | None, str | None]:
-        """Return the receiver's status, and what went wrong."""
+        query = "SELECT message_id, body, alert FROM deliveries WHERE id = ?"
+        message_id, body, alert = self._database.execute(query, (delivery,)).fetchone()
+        if self.replicate is not None:
+            try:
+                await asyncio.wait_for(self.replicate(), _REPLICATION_SECONDS)
+            except TimeoutError:
+                if alert is not None:
+                    self.on_unreplicated(webhook.id, alert)
+        return await self.post(webhook, message_id, body)
+
+    async def post(self, webhook: Channel, message_id: str, body: bytes) -> tuple[int | None, str | None]:
+        """Send a message once. Return the receiver's status, and what went wrong."""
         # Only views that send something pay for HTTP and the trusted certificates.
         from flowplane_engine.outbound.sender import Sender  # noqa: PLC0415
 
         if webhook.kind not in self._senders:
             self._senders[webhook.kind] = Sender(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
-        query = "SELECT message_id, body FROM deliveries WHERE id = ?"
-        message_id, body = self._database.execute(query, (delivery,)).fetchone()
-        if self.replicate is not None:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self.replicate(), _REPLICATION_SECONDS)
         headers = {"content-type": "application/json"} | webhook.make_headers(
             message_id, read_wall_ms() // SECOND, body
         )

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _MAX_OPEN: Final = 2 * MAX_STALLS
 # These are known even if the view has no instances, such as on a full disk.
-_WITHOUT_INSTANCES: Final = (Reason.NODE_DOWN, Reason.SHORTAGE, Reason.LAGGING_VIEW)
+WITHOUT_INSTANCES: Final = (Reason.NODE_DOWN, Reason.SHORTAGE, Reason.LAGGING_VIEW)
 _MAX_CLOSED: Final = 1000
 _KEPT_MS: Final = 30 * DAY
 _MAX_TEXT_LENGTH: Final = 1000
@@ -108,7 +108,7 @@ class Evaluator:
         if not is_complete or self._watched_since is None:
             self._watched_since = seconds if is_complete else None
         is_settled = self._is_settled(seconds)
-        found = {stall.id: stall for stall in stalls if is_settled or stall.reason in _WITHOUT_INSTANCES}
+        found = {stall.id: stall for stall in stalls if is_settled or stall.reason in WITHOUT_INSTANCES}
         alerts = self.list_open()
         # A full list may have left out any stall.
         gone = [key for key in alerts if key not in found] if is_settled and len(stalls) < MAX_STALLS else []

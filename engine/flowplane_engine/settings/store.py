@@ -112,7 +112,7 @@ class SettingsStore:
         return Entries(files)
 
     def open_unreplicated(self, name: str, kind: type[_Entry]) -> EntryFile[_Entry]:
-        """Read entries that the node has left for the view."""
+        """Read entries that only this node has."""
         return EntryFile(self._data / name, kind, lambda _: None)
 
     def read_model(self, monitor_id: str, kind: type[_Entry]) -> _Entry | None:

@@ -8,9 +8,12 @@ import pytest
 from flowplane_engine.alerts import deliveries
 from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
 from flowplane_engine.connectors.webhook.channel import Webhook
+from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.projection.database import open_database
+from flowplane_engine.stalls.missing_nodes import find_missing_nodes
 from tests.view.receiver import NETWORK, Receiver
+from tests.view.scenario import ViewScenario
 
 OPENED = "alert.opened"
 
@@ -114,3 +117,26 @@ def test_the_queue_and_the_log_are_bounded(database):
         ("failed", MAX_LOGGED, newest - MAX_PENDING),
         ("pending", MAX_PENDING, newest),
     ]
+
+
+def test_a_view_that_was_cut_off_closes_the_alert_that_its_successor_lacks(tmp_path, receiver, monkeypatch):
+    async def run_until(work, count):
+        task = asyncio.create_task(work)
+        while not task.done() and len(receiver.requests) < count:
+            await asyncio.sleep(0.01)
+        assert task.cancel(), task.exception()
+
+    monkeypatch.setattr(deliveries, "_REPLICATION_SECONDS", 0)
+    settings = ViewSettings(str(tmp_path), networks=(NETWORK,))
+    view, webhook = ViewScenario(settings=settings).view, Webhook(name="test", url=receiver.url("/hook"), created_at=0)
+    view.follower.progress.missing_nodes = {1: 1}
+    for seconds in (0, 200):
+        view.alerts.evaluator.evaluate(find_missing_nodes(view.follower.progress), 1, seconds, is_complete=False)
+    view.alerts.add_webhook(webhook)
+    view.alerts.deliveries.replicate = asyncio.Event().wait
+    asyncio.run(run_until(view.alerts.deliveries.run(webhook), 1))
+
+    asyncio.run(run_until(ViewScenario(settings=settings).view.alerts.watch(), 2))
+
+    messages = receiver.verify("/hook", webhook.secret)
+    assert [(it["type"], it["data"]["alert"]["id"]) for it in messages] == [(OPENED, 1), ("alert.closed", 1)]
