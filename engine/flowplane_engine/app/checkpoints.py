@@ -13,10 +13,18 @@ import msgspec
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.contract import protocol
-from flowplane_engine.contract.history import CHECKPOINT_MODULE, ORIGINALS, Checkpoint, ReadCheckpoint
+from flowplane_engine.contract.history import (
+    CHECKPOINT_MODULE,
+    DAMAGED_CHECKPOINT,
+    ORIGINALS,
+    Checkpoint,
+    ReadCheckpoint,
+)
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.support.children import exit_with_parent, python_command
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -116,7 +124,15 @@ class Checkpoints:
                 raise Unavailable("The view's files were not copied.")
             checkpoint = msgspec.json.decode(process.stdout.read(), type=Checkpoint)
         self.has_damage = checkpoint.has_damage
+        if self.has_damage:
+            self._report_damage()
         return checkpoint
+
+    def _report_damage(self) -> None:
+        """The view may never read the damaged page itself, so this file gives it a stall."""
+        for earlier in self._data.glob(f"{DAMAGED_CHECKPOINT}*"):
+            earlier.unlink()
+        write_durably(self._data / f"{DAMAGED_CHECKPOINT}{read_wall_ms()}", b"")
 
     def _measure(self) -> int:
         size = 0

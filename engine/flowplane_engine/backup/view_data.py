@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine.backup.contents import name_earlier_log
-from flowplane_engine.contract.history import EVENT_RECORDS, Checkpoint
+from flowplane_engine.contract.history import EVENT_RECORDS, GAP_POSITION, Checkpoint
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged
 
@@ -69,13 +69,16 @@ class ViewData:
         self, chain: Chain, starts: dict[int, int], folder: Path, stack: ExitStack, *, is_backup: bool
     ) -> None:
         """Add a checkpoint to a first segment, with the records between it and the snapshots at these positions."""
-        checkpoint = Checkpoint()
+        checkpoint = Checkpoint(lacks_events=True)
         # A backup fails without the history. The log must not wait for it, and the next chain has it.
         if is_backup or self.views.has_room_for_checkpoint():
             chain.generation, checkpoint = await self.views.take_checkpoint(folder, stack)
         else:
             logger.error("archive_lacks_history reason=no_space")
         chain.checkpoint_size = sum(checkpoint.sizes.values())
+        if checkpoint.lacks_events:
+            gap = frames.wrap(GAP_POSITION, b"%d" % self._node.clock.read_ms())
+            chain.checkpoint_size += (folder / EVENT_RECORDS).write_bytes(gap)
         for partition, start in starts.items() if chain.generation else ():
             if 0 <= (position := checkpoint.positions.get(partition, 0)) < start:
                 file = folder / name_earlier_log(partition)
@@ -93,7 +96,7 @@ class ViewData:
         position = chain.events[1] if chain.events and chain.events[0] == head.id else 0
         if chain.segments and not head.first - 1 <= position <= head.last:
             raise LogDamaged("the event log was truncated")
-        with (folder / EVENT_RECORDS).open("wb") as file:
+        with (folder / EVENT_RECORDS).open("ab") as file:
             async for found, record in self._events.read(max(position, head.first - 1), head.last):
                 if found != position + 1:
                     if chain.segments:

@@ -11,7 +11,11 @@ CHECKPOINT_MODULE: Final = "flowplane_engine.view.checkpoint"
 HISTORY_COPY: Final = "view.db"
 EVENTS_COPY: Final = "events.db"
 EVENT_RECORDS: Final = "event-log"
+# A record at this position of that file holds the time, in digits, up to which the backup lacks events.
+GAP_POSITION: Final = 0
 REPLAY_PLAN: Final = "plan.json"
+# An empty file in the data folder, followed by the time, says that a checkpoint has left out a damaged file.
+DAMAGED_CHECKPOINT: Final = "checkpoint.damaged-"
 # Where each copy comes from in the data folder. Events go first, so that no monitor is ahead of the history.
 ORIGINALS: Final = {EVENTS_COPY: "events/events.db", HISTORY_COPY: "view/view.db"}
 
@@ -21,12 +25,14 @@ class Checkpoint(msgspec.Struct):
 
     Attributes:
         has_damage: a damaged file was left out.
+        lacks_events: the file of events was left out.
     """
 
     sizes: dict[str, int] = {}
     positions: dict[int, int] = {}
     event_positions: dict[str, int] = {}
     has_damage: bool = False
+    lacks_events: bool = False
 
 
 class ReadCheckpoint(msgspec.Struct, tag=True):

@@ -7,7 +7,7 @@ import sys
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.history import EVENT_RECORDS, EVENTS_COPY, ORIGINALS
+from flowplane_engine.contract.history import EVENT_RECORDS, EVENTS_COPY, GAP_POSITION, ORIGINALS
 from flowplane_engine.events.cloudevents import Event
 from flowplane_engine.events.records import decode_record
 from flowplane_engine.log import frames
@@ -42,7 +42,10 @@ def restore_events(
         if copy.exists() and not since:
             yield from _add_copy(store, copy, oldest[1] if oldest else sys.maxsize)
         has_gap = False
-        for _, record in frames.read_all(records) if records.exists() else ():
+        for position, record in frames.read_all(records) if records.exists() else ():
+            if position == GAP_POSITION:
+                store.note_gap(history, int(record))
+                continue
             with transaction(store.database):
                 for batch in decode_record(record) if record else ():
                     if has_gap:

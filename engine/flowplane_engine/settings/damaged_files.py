@@ -7,6 +7,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.history import DAMAGED_CHECKPOINT
 from flowplane_engine.contract.protocol import FOLDER, MODELS_FOLDER
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 # Tenants cannot delete the file, so its stall has to end by itself.
 _REPORTED_MS: Final = 7 * DAY
-_NAME: Final = re.compile(r"(.+\.json|view|events)\.damaged-([0-9]{1,14})")
+_NAME: Final = re.compile(r"(.+\.json|view|events|checkpoint)\.damaged-([0-9]{1,14})")
 _SETTINGS_LOST: Final = (
     "The settings in it are not in use.",
     "Create them again, or ask an operator to repair the file and put it back.",
@@ -27,6 +28,11 @@ _NOT_OPENED: Final = (
     "The backup's settings cannot be opened",
     "Another key has sealed its monitors, webhooks, exports or sources. The instances were restored.",
     "Create them again, or ask an operator to add the earlier sealing key, and restore into a new cluster.",
+)
+_NOT_COPIED: Final = (
+    "A damaged file was not backed up",
+    "The file view.db or events.db is damaged. Unless another node had a copy, new backups have a gap in its place.",
+    "Keep the earlier backups, and ask an operator to check the disk. Running instances are still backed up.",
 )
 _EFFECTS: Final = {
     FOLDER: (
@@ -81,6 +87,8 @@ def find_damaged_files(data: Path) -> list[Stall]:
             explanation = f"It was set aside as {folder}{found[0]} in the node's data folder. {effect}"
             if name == RESTORED_SETTINGS:
                 summary, explanation, advice = _NOT_OPENED
+            elif found[0].startswith(DAMAGED_CHECKPOINT):
+                summary, explanation, advice = _NOT_COPIED
             stalls[name] = Stall(
                 Reason.UNREADABLE_DATA, summary, explanation, advice, 0, int(found[2]), name, variant=found[2]
             )

@@ -25,6 +25,7 @@ def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:
             checkpoint.sizes[name] = (target / name).stat().st_size
         else:
             (target / name).unlink(missing_ok=True)
+            checkpoint.lacks_events |= name != HISTORY_COPY and checkpoint.has_damage
     return checkpoint
 
 

@@ -1,11 +1,14 @@
 """The history and the outside events in backups and restore points."""
 
 import shutil
+import sqlite3
+from contextlib import closing
 
 import pytest
 from tests.backup.store import PATIENT_AT_STOP, back_up, note_time, restart
 from tests.cluster.client import wait_until
-from tests.node.process import NodeProcess
+from tests.node.process import ROOT, NodeProcess
+from tests.node.small_disk import mounted
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
@@ -68,3 +71,43 @@ def test_a_time_gets_the_history_and_the_events_up_to_it(tmp_path, prefix):
         ViewClient(node.port) as client,
     ):
         assert read_past(client) == past
+
+
+@pytest.mark.chaos
+def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_path, prefix):
+    with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
+        send(client, event("lost"))
+        node.stop()
+        with closing(sqlite3.connect(file := node.folder / "events/events.db")) as database:
+            database.execute("CREATE TABLE unread AS SELECT 'a row'")
+            query = "SELECT (rootpage - 1) * page_size FROM sqlite_master, pragma_page_size WHERE name = 'unread'"
+            (offset,) = database.execute(query).fetchone()
+        with file.open("r+b") as opened:
+            opened.seek(offset)
+            opened.write(b"damage" * 100)
+        node.start()
+        assert back_up(node) == "done"
+        assert "A damaged file was not backed up" in [it["summary"] for it in client.ask("stalls")["items"]]
+    with NodeProcess(tmp_path / "empty", *OPTIONS, *prefix.restoring(1)) as node, ViewClient(node.port) as client:
+        client.ask("events")
+        with closing(sqlite3.connect(node.folder / "view/view.db")) as database:
+            assert database.execute("SELECT kind, since FROM gaps").fetchall() == [("events", 0)]
+
+
+@pytest.mark.chaos
+def test_a_backup_without_room_for_a_checkpoint_fails_and_costs_no_history(tmp_path, prefix):
+    with mounted(tmp_path, 512) as disk:
+        options, wrapper = (*OPTIONS, *prefix.options, "--disk-reserve", "16"), [*disk.enter, "env", "-C", ROOT]
+        with NodeProcess(disk.path / "data", *options, wrapper=wrapper) as node, ViewClient(node.port) as client:
+            node.deploy()
+            finish_order(client)
+            for first in range(0, 400, 10):
+                send(client, [event(first + it, data="x" * 200_000) for it in range(10)])
+            past = read_past(client)
+            # The truncation of the event log frees space.
+            wait_until(lambda: len(list(disk.contents.glob("data/log/**/events/msgs/*.blk"))) <= 4)
+            disk.fill(free_megabytes=100)
+            assert back_up(node, 1) == "disk_full"
+            assert read_past(client) == past
+            disk.free()
+            assert back_up(node, 2) == "done"

@@ -15,7 +15,8 @@ class SmallDisk:
     def __init__(self, holder, path):
         self.path = path
         self.enter = ["nsenter", f"--target={holder}", "--user", "--mount", "--preserve-credentials"]
-        self._filler = Path(f"/proc/{holder}/root{path}/filler")
+        self.contents = Path(f"/proc/{holder}/root{path}")
+        self._filler = self.contents / "filler"
 
     def fill(self, free_megabytes):
         with self._filler.open("wb") as file:
