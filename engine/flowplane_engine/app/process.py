@@ -71,11 +71,12 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
 def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> _Parts:
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server)
-    documents, interval = DocumentStore(node, Sealer(settings.sealing_keys)), settings.archive_interval_seconds
+    documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
+    interval = settings.archive_interval_seconds
     verifier, handlers = _make_verifier(settings), node_handlers(node)
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
-    commands = Purges(node, events, handlers, RestService(handlers, node).route).route
+    commands = Purges(node, events, documents, handlers, RestService(handlers, node).route).route
     erasures = ErasureCopy(settings, versions)
     keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
     view = ViewHost(node, keeper, events, has_view=settings.has_view)

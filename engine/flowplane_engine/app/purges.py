@@ -17,6 +17,7 @@ from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from flowplane_engine.gateway.handlers import Handlers
+    from flowplane_engine.node.documents import DocumentStore
     from flowplane_engine.node.event_log import EventLog
     from flowplane_engine.node.node import Node
     from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
@@ -25,9 +26,12 @@ if TYPE_CHECKING:
 class Purges:
     """Stands before the REST interface that the view's commands go to."""
 
-    def __init__(self, node: Node, events: EventLog, handlers: Handlers, otherwise: HttpService) -> None:
+    def __init__(
+        self, node: Node, events: EventLog, documents: DocumentStore, handlers: Handlers, otherwise: HttpService
+    ) -> None:
         self._node = node
         self._events = events
+        self._documents = documents
         self._handlers = handlers
         self._otherwise = otherwise
 
@@ -42,6 +46,8 @@ class Purges:
             for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas:
                 messages = [key for key in purge.messages if partition_of_key(key) == partition]
                 await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))
+            if purge.pads:
+                await self._documents.purge()
             ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_error(error, PURGE_PATH).describe(PURGE_PATH)

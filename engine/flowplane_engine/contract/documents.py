@@ -33,11 +33,15 @@ class Lease(msgspec.Struct):
 
 
 class Replica(msgspec.Struct):
-    """What the log servers have: the bucket's id, which is "" without one, its last revision, and documents."""
+    """What the log servers have: the bucket's id, which is "" without one, its last revision, and documents.
+
+    With `has_loss`, damage has cost all servers a document, so one that is missing may not have been deleted.
+    """
 
     id: str = ""
     revision: int = 0
     documents: list[Document] = []
+    has_loss: bool = False
 
     @property
     def lease(self) -> Lease | None:

@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 import zlib
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.events import EVENT_STREAM
@@ -13,6 +14,7 @@ from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.records import decode_record
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.heads import Head
+from flowplane_engine.log.holes import read_consecutive
 from flowplane_engine.projection.database import transaction
 
 if TYPE_CHECKING:
@@ -98,13 +100,14 @@ class EventFollower:
             if last_record and position == head.last - 1:
                 records = [(head.last, last_record)]
             else:
-                records = await self._follower.fetch(EVENT_STREAM, position + 1, _READ_RECORDS)
+                read = partial(self._follower.fetch, EVENT_STREAM, position + 1, _READ_RECORDS)
+                records = await read_consecutive(read, max(position + 1, head.first))
             first = records[0][0] if records else head.first
             if first > position + 1:
                 if not self._follower.may_skip():
                     return False
                 until = decode_record(records[0][1])[0].received_at if records else self._follower.progress.now
-                self._store.note_gap(self._history, until)
+                self._store.note_gap(self._history, until, is_certain=first > head.first)
                 self._store_position(head.id, first - 1)
             elif not records or not self._store.has_room:
                 return False

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from flowplane_engine.log.client import RequestFailed
-from flowplane_engine.log.stream import STREAM_NOT_FOUND
+from flowplane_engine.log.stream import describe_stream
 from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:
@@ -27,12 +27,8 @@ class Head(NamedTuple):
 
 async def read_head(client: LogClient, name: str) -> Head:
     """Return how far a stream goes, which covers all that was acknowledged. Raises `RequestFailed`."""
-    try:
-        stream = await client.request(f"$JS.API.STREAM.INFO.{name}", b"")
-    except RequestFailed as error:
-        if error.code == STREAM_NOT_FOUND:
-            return Head()
-        raise
+    if (stream := await describe_stream(client, name)) is None:
+        return Head()
     config, state = stream["config"], stream["state"]
     # Without a leader, any server may answer, from a replica that lags.
     if config["num_replicas"] > 1 and not stream.get("cluster", {}).get("leader"):

@@ -51,6 +51,16 @@ def stream_name(partition: int) -> str:
     return f"partition-{partition}"
 
 
+async def describe_stream(client: LogClient, name: str) -> dict[str, Any] | None:
+    """Return the server's description of a stream, or None if there is no stream. Raises `RequestFailed`."""
+    try:
+        return await client.request(f"$JS.API.STREAM.INFO.{name}", b"")
+    except RequestFailed as error:
+        if error.code == STREAM_NOT_FOUND:
+            return None
+        raise
+
+
 class Log:
     """The log of one partition. Appends are sequential, because a concurrent one would bypass the position check.
 
@@ -151,14 +161,9 @@ class Log:
     # The stream -------------------------------------------------------------------------------------------------------
 
     async def describe(self, client: LogClient) -> dict[str, Any] | None:
-        """Return the server's description of the stream, or None if there is no stream. Raises `RequestFailed`."""
-        try:
-            stream = await client.request(f"$JS.API.STREAM.INFO.{self._name}", b"")
-        except RequestFailed as error:
-            if error.code == STREAM_NOT_FOUND:
-                return None
-            raise
-        self.first_position, self.size = max(stream["state"]["first_seq"], 1), stream["state"]["bytes"]
+        """Like `describe_stream`, and note where the log begins and its size."""
+        if stream := await describe_stream(client, self._name):
+            self.first_position, self.size = max(stream["state"]["first_seq"], 1), stream["state"]["bytes"]
         return stream
 
     async def create(self, client: LogClient) -> None:

@@ -10,6 +10,7 @@ import asyncio
 import secrets
 import time
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -17,6 +18,7 @@ from flowplane_engine.contract.events import EVENT_STREAM, SPARE_BYTES_FOR_EVENT
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.heads import Head, create_stream, read_head
+from flowplane_engine.log.holes import read_consecutive
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY
 
@@ -99,7 +101,8 @@ class EventLog:
     async def read(self, after: int, through: int) -> AsyncIterator[tuple[int, bytes]]:
         """Yield the records that are still there of this range, with their positions. Raises `RequestFailed`."""
         while after < through:
-            records = await self._read_some(after + 1, min(through - after, _READ_RECORDS))
+            read = partial(self._read_some, after + 1, min(through - after, _READ_RECORDS))
+            records = await read_consecutive(read, after + 1)
             for position, record in records:
                 if position <= through:
                     yield position, record

@@ -27,6 +27,7 @@ class Mirror:
         self.seen: Mark | None = None
         self.locked: set[str] = set()
         self._data = data
+        self._interrupted: set[str] = set()
         self._generation = generation
 
     def can_take(self, replica: Replica) -> bool:
@@ -39,11 +40,15 @@ class Mirror:
         after = self.seen.revision if self.seen and self.seen.id == replica.id else 0
         documents, has_changed = {it.name: it for it in replica.documents if it.revision > after}, False
         for part in parts:
-            names = [] if after else [f"{part.kind}/{it}" for it in part.list_ids()]
+            names = [] if after or replica.has_loss else [f"{part.kind}/{it}" for it in part.list_ids()]
             deleted = [Document(name, b"") for name in names if name not in documents]
-            if write_documents(part, [*deleted, *documents.values()], Origin.NEWER_REPLICA):
+            # What a failed attempt has written is no change to this one.
+            was_interrupted = part.kind in self._interrupted
+            self._interrupted.add(part.kind)
+            if write_documents(part, [*deleted, *documents.values()], Origin.NEWER_REPLICA) or was_interrupted:
                 has_changed = True
                 part.reload()
+            self._interrupted.remove(part.kind)
             part.take_changed()
         self.locked = self.locked - documents.keys() | {name for name, it in documents.items() if it.content is None}
         if documents:

@@ -62,7 +62,7 @@ class Replicator:
         self._ask = ask
         self._mark = Mark.read(data)
         self._parts: dict[str, Part] = {}
-        self._has_merged = False
+        self._has_merged = self._has_loss = False
         # None while it is not known what the log servers have.
         self._head: Mark | None = None
         self._digests: dict[str, bytes | None] = {}
@@ -144,8 +144,10 @@ class Replicator:
         while contents := self._read_unwritten():
             head = head if head.id else await self._compare(ReadDocuments(creates=True))
             await self._write(head, contents)
-        if self._lease and not self._is_leased:
+        # Any write ends a loss, even if this view had none of the lost documents.
+        if self._has_loss or (self._lease and not self._is_leased):
             await self._write_lease(head)
+            self._has_loss = False
         if not self.is_replicated and head.id:
             head.write(self._data)
         self.is_replicated = True
@@ -189,7 +191,7 @@ class Replicator:
         if not self._has_merged and sum(self._merge(part, replica) for part in self._parts.values()):
             raise Outdated
         await self._check_lease(replica, head)
-        self._has_merged = True
+        self._has_merged, self._has_loss = True, replica.has_loss
         self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.documents}
         self._locked = {it.name for it in replica.documents if it.content is None}
         for kind, part in self._parts.items():
@@ -208,7 +210,8 @@ class Replicator:
         await self._write_lease(head)
 
     async def _write_lease(self, head: Mark) -> None:
-        if await self._ask(WriteDocuments({LEASE: msgspec.msgpack.encode(self._lease)}, head.revision)) is None:
+        content = msgspec.msgpack.encode(self._lease) if self._lease else b""
+        if await self._ask(WriteDocuments({LEASE: content}, head.revision)) is None:
             raise _Failed
         head.revision += 1
         self._is_leased = self._has_taken_over = True

@@ -61,3 +61,14 @@ def list_exported(receiver, path="/export"):
     """Return the source and id of each event that an export has sent, repetitions included."""
     batches = [json.loads(it.body) for it in list(receiver.requests) if it.path == path]
     return [(event["source"], event["id"]) for batch in batches for event in batch]
+
+
+def drop_record(folder, stream, part):
+    """Take the record that has these bytes out of a stopped log server's file, as the server does after damage."""
+    (block,) = folder.glob(f"log/**/{stream}/msgs/*.blk")
+    content, start, end = block.read_bytes(), 0, 0
+    while end <= content.index(part):
+        # A record begins with its length.
+        start, end = end, end + int.from_bytes(content[end : end + 3], "little")
+    block.write_bytes(content[:start] + content[end:])
+    block.with_name("index.db").unlink(missing_ok=True)

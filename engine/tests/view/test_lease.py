@@ -1,11 +1,12 @@
-"""Two views that both take themselves for the active one, on a real log server."""
+"""Views that share their settings through a real log server."""
 
 import asyncio
 from types import SimpleNamespace
 
 import pytest
-from flowplane_engine.contract.documents import ReadDocuments
+from flowplane_engine.contract.documents import ReadDocuments, WriteDocuments
 from flowplane_engine.contract.protocol import read_replica
+from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.documents import DocumentStore
@@ -13,6 +14,7 @@ from flowplane_engine.replication.files import Files
 from flowplane_engine.replication.replicator import Outdated, Replicator
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.support.sealing import Sealer
+from tests.view.settings import drop_record
 
 
 class Settings:
@@ -36,6 +38,19 @@ class Settings:
         return sorted(it.name for it in self.folder.glob("*.json"))
 
 
+def run(folder, play):
+    async def serve():
+        logs = PrivateLogs(PrivateLogServer(folder / "log"), {})
+        node = SimpleNamespace(layout=Layout(), is_ready=True, connect_for_view=lambda **_: logs.connect())
+        try:
+            await logs.open()
+            await play(DocumentStore(node, Sealer(["key"]), folder))
+        finally:
+            await logs.close()
+
+    asyncio.run(serve())
+
+
 def test_a_replaced_view_can_acknowledge_nothing_and_forgets_what_it_has_tried(tmp_path):
     async def play(store):
         old, new = [await Settings(tmp_path / name, store).start() for name in ("old", "new")]
@@ -54,13 +69,63 @@ def test_a_replaced_view_can_acknowledge_nothing_and_forgets_what_it_has_tried(t
 
         assert old.list_files() == new.list_files() == ["monitors.json", "webhooks.json"]
 
-    async def run():
-        logs = PrivateLogs(PrivateLogServer(tmp_path / "log"), {})
-        node = SimpleNamespace(layout=Layout(), is_ready=True, connect_for_view=lambda **_: logs.connect())
-        try:
-            await logs.open()
-            await play(DocumentStore(node, Sealer(["key"])))
-        finally:
-            await logs.close()
+    run(tmp_path, play)
 
-    asyncio.run(run())
+
+async def store_settings(folder, store, *names):
+    view = await Settings(folder, store).start()
+    running = asyncio.create_task(view.replicator.run())
+    await view.replicator.confirm()
+    for name in names:
+        view.write(name)
+        await view.replicator.confirm()
+    running.cancel()
+
+
+@pytest.mark.parametrize("is_last", [False, True])
+def test_a_document_that_the_server_has_dropped_is_no_deletion_and_is_written_again(tmp_path, is_last):
+    async def play(store):
+        with pytest.raises(RequestFailed, match="lost settings"):
+            await store.read_changes()
+        await store_settings(tmp_path / "view", store)
+        assert {it.key for it in (await store.read_changes()).entries} == {"files/webhooks", "files/monitors"}
+
+    run(tmp_path, lambda store: store_settings(tmp_path / "view", store, "webhooks.json", "monitors.json"))
+    drop_record(tmp_path, "KV_settings", (b"files/monitors" if is_last else b"files/webhooks").hex().encode())
+    run(tmp_path, play)
+
+
+def test_a_purge_takes_replaced_documents_off_the_disk_and_changes_no_other(tmp_path):
+    def is_on_disk(entry):
+        return any(entry.value in it.read_bytes() for it in tmp_path.rglob("*.blk"))
+
+    async def play(store):
+        await store.serve(ReadDocuments(creates=True))
+        await store.serve(WriteDocuments({"a/1": b"erased", "a/2": b"kept", "a/3": b""}, 0))
+        old, *_ = (await store.read_changes()).entries
+        await store.serve(WriteDocuments({"a/1": b"new"}, 3))
+        before = (await store.read_changes()).entries
+        assert is_on_disk(old)
+        await store.purge()
+        assert not is_on_disk(old)
+        after = (await store.read_changes()).entries
+        assert [it._replace(revision=0) for it in after] == [it._replace(revision=0) for it in before]
+
+    run(tmp_path, play)
+
+
+def test_a_standby_reloads_what_it_has_written_before_an_error(tmp_path):
+    async def play(store):
+        standby, reloads = await Settings(tmp_path / "standby", store).start(), []
+        standby.files.on_reload = lambda: reloads.append(standby.list_files())
+        await store_settings(tmp_path / "active", store)
+        await standby.replicator.follow()
+        await store_settings(tmp_path / "active", store, "webhooks.json", "monitors.json")
+        (blocked := standby.folder / "monitors.json").mkdir()
+        await standby.replicator.follow()
+        blocked.rmdir()
+        blocked.write_text("[{}]")
+        await standby.replicator.follow()
+        assert reloads == [["monitors.json", "webhooks.json"]]
+
+    run(tmp_path, play)
