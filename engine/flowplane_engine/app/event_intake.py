@@ -15,6 +15,7 @@ from flowplane_engine.contract.protocol import Response
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.events.http_binding import read_request
 from flowplane_engine.events.records import RECORD_BYTES, Batch, encode_record, split_events
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.event_log import refuse_flood
 from flowplane_engine.support.tasks import BackgroundTasks
 
@@ -55,8 +56,12 @@ class EventIntake:
         self._requests = 0
         self._bytes = 0
 
-    async def receive(self, call: ClientRequest, now: int) -> Response:
-        """Answer a request with events. A flood gets a refusal at once."""
+    async def receive(self, call: ClientRequest, now: int, *, needs_view: bool = False) -> Response:
+        """Answer a request with events. A flood gets a refusal at once.
+
+        Raises:
+            Unavailable: with `needs_view`, if the active view has not stored them in time.
+        """
         if self._requests >= MAX_WAITING_REQUESTS or self._bytes + len(call.body) > MAX_WAITING_BYTES:
             return _describe(refuse_flood(), "Nothing was stored. Send these again in a second.")
         try:
@@ -65,11 +70,11 @@ class EventIntake:
             return _describe(refusal)
         self._requests, self._bytes = self._requests + 1, self._bytes + len(call.body)
         try:
-            return await self._store(batches)
+            return await self._store(batches, needs_view=needs_view)
         finally:
             self._requests, self._bytes = self._requests - 1, self._bytes - len(call.body)
 
-    async def _store(self, batches: list[Batch]) -> Response:
+    async def _store(self, batches: list[Batch], *, needs_view: bool) -> Response:
         waiting = [_Waiting(batch, asyncio.get_running_loop().create_future()) for batch in batches]
         self._waiting += waiting
         if self._appending is None or self._appending.done():
@@ -79,6 +84,8 @@ class EventIntake:
         for batch, future in waiting:
             if isinstance(outcome := await future, Refused):
                 return _describe(outcome, SEND_AGAIN)
+            if needs_view and not outcome.counts:
+                raise Unavailable("Only the event log has the events.")
             added, freshness = outcome.counts[0] if outcome.counts else len(batch.events), outcome.freshness
             result["accepted_count"] += added
             result["repeated_count"] += len(batch.events) - added

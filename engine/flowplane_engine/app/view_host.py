@@ -24,6 +24,7 @@ from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
+    from flowplane_engine.app.view_election import Election
     from flowplane_engine.node.event_log import EventLog
     from flowplane_engine.node.node import Node
 
@@ -77,13 +78,13 @@ class ViewHost:
             await asyncio.gather(self._report_presence(), self._keeper.run())
 
     async def _answer(self, call: ClientRequest) -> Response:
-        # Until a generation begins, the view may be that of an earlier release, which does not read the event log.
-        if call.brings_events and (not self._node.layout.is_cluster or await self._has_generation()):
-            response = await self._intake.receive(call, self._node.clock.read_ms())
-            is_mixed = response.body and None in self._node.list_peer_views().values()
-            if is_mixed and not msgspec.json.decode(response.body)["is_count_exact"]:
-                raise Unavailable("A rollback would lose what only the event log has.")
-            return response
+        if call.brings_events:
+            election = await self._wait_for_generation() if self._node.layout.is_cluster else None
+            # Without a generation, the view is that of an earlier release, which does not read the event log.
+            if election is None or election.generation:
+                # A rollback would lose what only the event log has.
+                needs_view = election is not None and election.is_mixed
+                return await self._intake.receive(call, self._node.clock.read_ms(), needs_view=needs_view)
         if self._requests >= _MAX_REQUESTS and not call.brings_events:
             raise Unavailable("The view is busy.")
         self._requests += 1
@@ -92,11 +93,11 @@ class ViewHost:
         finally:
             self._requests -= 1
 
-    async def _has_generation(self) -> bool:
+    async def _wait_for_generation(self) -> Election:
         async with asyncio.timeout(RESPONSE_SECONDS):
             while not (election := self._keeper.look_around()).generation and not election.has_earlier_view:
                 await asyncio.sleep(TICK_SECONDS)
-        return bool(election.generation)
+        return election
 
     async def _count_events(self, appended: Appended) -> Counted | None:
         with suppress(*_NO_RESPONSE):
