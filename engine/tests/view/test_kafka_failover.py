@@ -1,9 +1,11 @@
-"""A source and an export on a Kafka whose second broker is killed."""
+"""A source and an export while a broker or a node is killed."""
 
 import json
+import time
 
 import pytest
 from tests.cluster.client import wait_until
+from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.rest.client import result_of
 from tests.servers.kafka import running_kafka, second_broker
@@ -43,3 +45,31 @@ def test_both_follow_a_partition_to_its_new_leader(tmp_path, tmp_path_factory):
             assert {it.partition for it in kafka.read(outbound)} == {0, 1}
         keys.extend(client.start() for _ in range(20))
         send_and_check(100)
+
+
+@pytest.mark.parametrize("replicas", [3, 5])
+def test_a_source_reads_on_while_a_minority_of_the_nodes_is_killed(tmp_path, kafka, replicas, record_property):
+    def send():
+        kafka.send(topic, *({"value": event(len(sent) + it), "partition": it % 2} for it in range(10)))
+        sent.extend(map(str, range(len(sent), len(sent) + 10)))
+
+    def has_all():
+        return sorted(it["id"] for it in client.ask("events", limit=100)["items"]) == sorted(sent)
+
+    topic, sent = kafka.create_topic(2), []
+    with Cluster(tmp_path, *OPTIONS, partitions=1, replicas=replicas) as cluster:
+        with SourceClient(cluster.nodes[0], kafka) as client:
+            source = client.add(topic)
+            send()
+            wait_until(has_all)
+        for _ in range(replicas // 2):
+            cluster.wait_for_views()
+            active = cluster.nodes[min(cluster.running)].status()["view_node"]
+            send()
+            cluster.kill_machine(active)
+            killed_at = time.monotonic()
+            send()
+            with SourceClient(cluster.nodes[max(cluster.running)], kafka) as client:
+                wait_until(has_all, cluster.errors)
+                record_property("failover_seconds", time.monotonic() - killed_at)
+                client.wait_for(source, lost_count=0, state="current")
