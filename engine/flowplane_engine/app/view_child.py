@@ -20,6 +20,7 @@ from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.roles import Generation
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.rpc.http import HttpHead
+from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
 
@@ -63,7 +64,7 @@ class ViewChild:
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
         self.is_active = not node.layout.is_cluster
-        self.has_current_standby = self.has_peer_with_room = False
+        self.has_current_standby = self.has_peer_with_room = self.keeps_old_data = False
         self.borrowed_bytes = 0
         self.has_news = asyncio.Event()
         self._node = node
@@ -139,6 +140,7 @@ class ViewChild:
 
     def _launch(self, connection: socket.socket, generation: int) -> subprocess.Popen[bytes]:
         settings = self._settings
+        source = Source.parse(self._origin.backup) if self._origin.backup else settings.store
         own = protocol.ViewSettings(
             data=str(settings.data),
             max_bytes=settings.view_disk_bytes,
@@ -151,6 +153,7 @@ class ViewChild:
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
+            key_source=source.prefix if source else "",
         )
         return subprocess.Popen(
             [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],
@@ -190,11 +193,12 @@ class ViewChild:
         progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
         progress.has_peer_with_room = self.has_peer_with_room
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
+        peers = {node_id: it for node_id, it in node.list_peer_views().items() if it}
         progress.rewritten_erasures = {
-            node_id: it.rewritten_erasures
-            for node_id, it in node.list_peer_views().items()
-            if it and node_id < node.layout.replicas
+            node_id: it.rewritten_erasures for node_id, it in peers.items() if node_id < node.layout.replicas
         }
+        own = [node.layout.node_id] if self.keeps_old_data else []
+        progress.nodes_with_old_data = sorted(own + [node_id for node_id, it in peers.items() if it.keeps_old_data])
         return progress
 
     async def _report_once(self, channel: Channel) -> Progress:

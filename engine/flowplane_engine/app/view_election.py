@@ -73,13 +73,8 @@ class Election:
         }
         return max(ranks, key=ranks.__getitem__, default=None)
 
-    def has_current_standby(self) -> bool:
-        """Return whether another view could take over at once."""
-        standbys = (it for it in self._list_candidates().values() if it.is_needed and not it.is_active)
-        return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in standbys)
-
-    def has_other_current(self, node_id: int) -> bool:
-        """Return whether another node's files could replace this one's."""
+    def has_other_current(self, node_id: int | None) -> bool:
+        """Return whether another node's view could replace this one's at once."""
         others = (it for other_id, it in self._list_candidates().items() if other_id != node_id and it.is_needed)
         return any(it.fitness == Fitness.CURRENT and it.generation == self.generation for it in others)
 

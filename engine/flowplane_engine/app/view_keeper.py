@@ -42,6 +42,7 @@ _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
+_DAMAGED_DATA: Final = ("*.damaged-*/*.db*", f"{RESTORED_SETTINGS}.damaged-*")
 _FITNESS: Final = {"current": Fitness.CURRENT, "behind": Fitness.BEHIND, "no_space": Fitness.INCOMPLETE}
 
 
@@ -55,16 +56,19 @@ class ViewKeeper:
         self._node = node
         self._data = data = settings.data
         self._services = services
+        self._versions = versions
         self._own = Generation.read(data)
         if self._own.origin != versions.current.name:
             self._own = replace(self._own, origin=versions.current.name, number=int(not node.layout.is_cluster))
         self._is_needed = protocol.has_settings(data) or any(any(data.glob(it)) for it in _FILES_WITH_WORK)
         self._has_files = (data / protocol.FOLDER).exists()
-        self._is_idle = self._needs_copy = False
+        self._is_idle = self._needs_copy = self._has_room = self._has_restored_history = False
         self._vacant_since, self._chosen_ticks, self._unfit_ticks = time.monotonic(), 0, 0
+        self._check_disk()
         if settings.has_view:
             node.view_report = self._describe()
         if self.is_here:
+            services.documents.on_loss = self.child.stop
             services.events.on_change = self.child.has_news.set
             for replica in node.replicas.values():
                 replica.listeners.append(lambda _: self.child.has_news.set())
@@ -115,8 +119,9 @@ class ViewKeeper:
             fitness=fitness if self._node.is_ready else min(fitness, Fitness.STARTING),
             is_needed=self._is_needed,
             has_files=self._is_needed or self._has_files,
-            has_room=self._node.capacity.disk.spare_bytes >= _ROOM_BYTES,
-            is_restoring=child.stored.state == "starting" and (self._data / RESTORED_HISTORY).exists(),
+            has_room=self._has_room,
+            keeps_old_data=child.keeps_old_data,
+            is_restoring=child.stored.state == "starting" and self._has_restored_history,
             is_replicated=is_idle or child.stored.is_replicated,
             attention=child.stored.attention,
             last_gap=child.stored.last_gap,
@@ -126,9 +131,20 @@ class ViewKeeper:
             rewritten_erasures=child.stored.rewritten_erasures,
         )
 
+    def _check_disk(self) -> None:
+        """Requests describe the view too, and must neither wait for the disk nor fail with it."""
+        try:
+            self._has_room = self._node.capacity.disk.spare_bytes >= _ROOM_BYTES
+            self._has_restored_history = (self._data / RESTORED_HISTORY).exists()
+            has_damaged = any(any(self._data.glob(it)) for it in _DAMAGED_DATA)
+            self.child.keeps_old_data = has_damaged or self._versions.keeps_previous
+        except OSError:
+            self._has_room = False
+
     async def _take_part(self) -> None:
         events = self._services.events
         while True:
+            self._check_disk()
             for peer in filter(None, self._node.list_peer_views().values()):
                 events.archived_position = max(events.archived_position, peer.archived_events)
                 if peer.known_events or (peer.is_needed and peer.generation):
@@ -166,7 +182,7 @@ class ViewKeeper:
 
     async def _check_role(self, election: Election) -> None:
         child, own_id = self.child, self._node.layout.node_id
-        child.has_current_standby = election.has_current_standby()
+        child.has_current_standby = election.has_other_current(election.active)
         child.has_peer_with_room = election.has_other_with_room(own_id)
         fitness = election.views[own_id].fitness if child.is_active and child.has_current_standby else Fitness.CURRENT
         self._unfit_ticks = self._unfit_ticks + 1 if fitness < Fitness.BEHIND else 0
@@ -267,7 +283,9 @@ class ViewKeeper:
         while True:
             known = max((it.known_events for it in self._node.list_peer_views().values() if it), default=0)
             is_due = events.last_position and time.monotonic() - checked_at >= _TRUNCATION_SECONDS
-            with suppress(RequestFailed):
+            if not is_cluster:
+                self._check_disk()
+            with suppress(RequestFailed, OSError):
                 if is_due or events.head is None or known > events.last_position:
                     await events.refresh()
                 if is_due:

@@ -22,6 +22,9 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         business_key: its digest.
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
+        key_source: as in `ViewSettings`, when it was requested.
+        has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
+            backups have that instance too.
         event_keys, variable_keys: where monitors found business keys. The latter are a process id and a path.
         erased_at, clean_at: when the active view and the logs no longer had the data, by the machine's clock, or 0.
     """
@@ -32,6 +35,8 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     requested_by: str = ""
     business_key: str = ""
     roots: dict[str, int] = {}
+    key_source: str = ""
+    has_key_conflict: bool = False
     event_keys: tuple[str, ...] = ()
     variable_keys: tuple[tuple[str, str], ...] = ()
     counts: dict[str, int] = {}

@@ -61,6 +61,8 @@ class ViewSettings(msgspec.Struct, frozen=True):
     timeline: int = 0
     cluster: str = ""
     generation: int = 0
+    # Names the cluster that has given out the data's keys, by the prefix of the restored backup or else its own.
+    key_source: str = ""
     origin: str = ""
 
     @property
@@ -128,6 +130,7 @@ class Progress(msgspec.Struct, tag=True):
         missing_nodes: since when each node that should run has been silent.
         uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
         rewritten_erasures: as in `Stored`, of each other running node that has a view.
+        nodes_with_old_data: those that keep files which no erasure can rewrite.
     """
 
     now: int
@@ -146,6 +149,7 @@ class Progress(msgspec.Struct, tag=True):
     missing_nodes: dict[int, int] = {}
     uploaded_erasures: tuple[str, ...] | None = None
     rewritten_erasures: dict[int, tuple[str, ...]] = {}
+    nodes_with_old_data: list[int] = []
 
 
 class Tracing(msgspec.Struct, frozen=True):

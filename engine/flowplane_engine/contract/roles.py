@@ -74,6 +74,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         is_needed: its process should run, so the others should too.
         has_files: it has history, events or settings, or is about to.
         has_room: its disk is far from the point where history is deleted for space.
+        keeps_old_data: its node has files that no erasure can rewrite.
         is_restoring: it still has to read a backup's history.
         is_replicated, attention, last_gap, rewritten_erasures: as the view has last said.
         known_events, stored_events, archived_events: positions in the event log.
@@ -88,6 +89,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     is_needed: bool = False
     has_files: bool = False
     has_room: bool = False
+    keeps_old_data: bool = False
     is_restoring: bool = False
     is_replicated: bool = False
     attention: int | None = None

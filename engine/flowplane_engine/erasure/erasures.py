@@ -42,6 +42,11 @@ _NOT_UPLOADED: Final = (
     "The backup store does not have this erasure yet, so a restore could undo it. If this lasts, check the store."
 )
 _NOT_AT_STANDBY: Final = "The view of node {} has not rewritten its files yet. If this lasts, check its disk space."
+_NODE_DOWN: Final = "Node {} is down, and its disk may still have the data."
+_OLD_DATA: Final = (
+    "Node {} keeps data for a rollback, or a damaged file that was set aside. "
+    "If this lasts, ask an operator to delete it."
+)
 _NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
 
 
@@ -56,6 +61,8 @@ class Erasures:
         store: SettingsStore,
         send: Send,
         forget_copies: Callable[[], None],
+        *,
+        key_source: str,
     ) -> None:
         """`forget_copies` drops what other parts keep of deleted rows."""
         database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
@@ -69,6 +76,7 @@ class Erasures:
         self._events = events
         self._store = store
         self._send = send
+        self._key_source = key_source
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
         self._erased_mark, self._checked_event = "", 0
@@ -96,6 +104,8 @@ class Erasures:
         progress, obstacles = self._follower.progress, [self._obstacle] if self._obstacle else []
         if progress.uploaded_erasures is not None and erasure.id not in progress.uploaded_erasures:
             obstacles.append(_NOT_UPLOADED)
+        obstacles += map(_NODE_DOWN.format, sorted(progress.missing_nodes))
+        obstacles += map(_OLD_DATA.format, progress.nodes_with_old_data)
         standbys = sorted(progress.rewritten_erasures.items())
         return obstacles + [_NOT_AT_STANDBY.format(node) for node, ids in standbys if erasure.id not in ids]
 
@@ -103,7 +113,7 @@ class Erasures:
         """Delete what a restore has brought back, before a client or an export can read it."""
         erasures = [*self.entries.values(), *self._restored.entries]
         if erasures and not self._is_applied(self._make_mark(erasures)):
-            eraser = Eraser(self._database, self._events, search := Search(erasures))
+            eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_source))
             await eraser.erase_instances(None)
             await eraser.erase_events()
             await eraser.erase_mentions()
@@ -133,9 +143,8 @@ class Erasures:
         is_erased = mark == self._erased_mark or self._is_applied(mark)
         if is_erased and last_event > self._checked_event:
             # The view may have read old records of the event log again.
-            is_erased = not await Eraser(self._database, self._events, Search(erasures)).erase_events(
-                self._checked_event
-            )
+            eraser = Eraser(self._database, self._events, Search(erasures, self._key_source))
+            is_erased = not await eraser.erase_events(self._checked_event)
         if not is_erased:
             self._erased_mark = ""
             self._database.execute("DELETE FROM applied_erasures")
@@ -178,7 +187,7 @@ class Erasures:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
 
     async def _erase(self, erasures: list[Erasure]) -> bool:
-        search, send = Search(erasures), self._send if self.is_active else None
+        search, send = Search(erasures, self._key_source), self._send if self.is_active else None
         eraser = Eraser(self._database, self._events, search)
         # Messages go first, because the end of an instance lets a kept one start the next.
         is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)
@@ -188,6 +197,7 @@ class Erasures:
         self._rewritten -= search.matched
         # After a restore, the logs have the data again.
         self._note(search.matched, erased_at=0, clean_at=0)
+        self._note(search.conflicts, has_key_conflict=True)
         return is_done
 
     def _rewrite_files(self) -> bool:
@@ -199,11 +209,11 @@ class Erasures:
         self._obstacle = "" if is_done else _NOT_REWRITTEN
         return is_done
 
-    def _note(self, ids: Iterable[str], **times: int) -> None:
+    def _note(self, ids: Iterable[str], **changes: int) -> None:
         """A write that fails leaves an earlier state, so that the step is repeated."""
         try:
             if self.is_active:
-                self.entries.put_all(replace(self.entries[it], **times) for it in ids if it in self.entries)
+                self.entries.put_all(replace(self.entries[it], **changes) for it in ids if it in self.entries)
         except OSError as error:
             logger.warning("erasure_progress_not_stored errno=%s", error.errno)
 
@@ -223,8 +233,13 @@ class Erasures:
         """As the active view, clean the logs until this is cancelled."""
         self._reopen()
         purged: list[Erasure] = []
+        missing: set[int] = set()
         while True:
             await asyncio.sleep(_INTERVAL_SECONDS)
+            were_missing, missing = missing, set(self._follower.progress.missing_nodes)
+            if were_missing - missing:
+                # A node that returns still has its old snapshots.
+                purged = []
             due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
             done = [it.id for it in due if it in purged and it.id in self._rewritten and not self.list_obstacles(it)]
             self._note(done, clean_at=read_wall_ms())

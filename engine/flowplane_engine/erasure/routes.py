@@ -39,6 +39,10 @@ _CLEANING_MS: Final = 5 * MINUTE
 _COMPACTION_MS: Final = 4 * MINUTE
 _SAMPLES: Final = 5
 _ELSEWHERE: Final = "The destinations of exports and webhooks, Kafka topics and existing copies are not erased."
+_KEY_CONFLICT: Final = (
+    "A restored instance has the key of an erased one, but may come from another cluster, so it was kept. "
+    "If it is the same instance, erase it again."
+)
 _OTHER_KEYS: Final = {
     "elements": "an element",
     "waits": "a job, timer or subscription",
@@ -116,7 +120,8 @@ def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[
         file.set_progress_handler(None, 0)
     secret = next((it.secret for it in view.erasures.entries.values()), secrets.token_bytes(32))
     roots, monitors = {_find_root(request, key) for key in instances}, view.monitors.definitions.values()
-    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret)
+    key_source = view.settings.key_source
+    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret, key_source=key_source)
     if business_key:
         erasure = replace(
             erasure,
@@ -124,7 +129,7 @@ def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[
             event_keys=tuple({"subject", *(it.event_key for it in monitors if it.takes_events)}),
             variable_keys=tuple({(process_id, it.variable_key) for it in monitors for process_id in it.processes}),
         )
-    search = Search([erasure], business_key)
+    search = Search([erasure], key_source, business_key)
     roots.update(*search.find_roots(database))
     running = [is_running for root in roots for _, is_running in list_tree(database, root)]
     counts = {
@@ -180,7 +185,7 @@ def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
         "created_at": to_datetime(erasure.created_at),
         "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
         "log_clean_at": to_datetime(clean_at),
-        "notes": [*obstacles, _ELSEWHERE],
+        "notes": [*obstacles, *([_KEY_CONFLICT] if erasure.has_key_conflict else []), _ELSEWHERE],
     }
     return msgspec.convert(report, schemas.ErasureReport)
 

@@ -27,11 +27,14 @@ class Search:
 
     Attributes:
         matched: the ids of the erasures that have matched something.
+        conflicts: the ids of those whose instances' keys were found in another cluster's data.
     """
 
-    def __init__(self, erasures: Sequence[Erasure], business_key: str = "") -> None:
+    def __init__(self, erasures: Sequence[Erasure], key_source: str, business_key: str = "") -> None:
         """With the text of the only business key, SQLite skips most rows."""
         self.matched: set[str] = set()
+        self.conflicts: set[str] = set()
+        self._foreign = {it.id for it in erasures if it.key_source != key_source or it.has_key_conflict}
         self._secrets = {it.secret for it in erasures}
         self._until = max(it.created_at for it in erasures)
         self._has_keys = any(it.business_key for it in erasures)
@@ -47,7 +50,7 @@ class Search:
 
     def names(self, value: str | int | None, time: int, place: object = None) -> bool:
         """Return whether a business key or an instance's key was erased at or after this time."""
-        if not value or time > self._until:
+        if not value or (time > self._until and not self._foreign):
             return False
         value = value.strip() if isinstance(value, str) else value
         found = [
@@ -55,7 +58,7 @@ class Search:
             for secret in self._secrets
             for digest in [make_digest(secret, value)]
             for it in self._by_digest.get(digest, ())
-            if not time or it.roots.get(digest, 0) in (0, time)
+            if digest not in it.roots or self._is_same_instance(it, it.roots[digest], time)
             if time <= it.created_at and (place is None or place in (*it.event_keys, *it.variable_keys))
         ]
         self.matched.update(found)
@@ -127,6 +130,15 @@ class Search:
         for rows in _scan(database, "instance", "time FROM monitor_steps WHERE 1") if self._has_roots else ():
             erased = [key for key, time in dict(rows).items() if self.names(key, time)]
             yield [step for key in erased for step in database.execute(query, (key,)).fetchall()]
+
+    def _is_same_instance(self, erasure: Erasure, erased_start: int, start: int) -> bool:
+        """All clusters give out the same keys, so in another one's data only a known start proves that."""
+        if start and start == erased_start:
+            return True
+        if erasure.id in self._foreign:
+            self.conflicts.add(erasure.id)
+            return False
+        return not (start and erased_start)
 
     def _may_match(self, column: str) -> str:
         return f"instr({column}, '{self._hint}')" if self._hint else str(int(self._has_keys))

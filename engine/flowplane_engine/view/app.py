@@ -64,7 +64,13 @@ class View:
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.retention = Retention(store)
         self.erasures = Erasures(
-            database, self.follower, self.events, store, self._send_for_repair, self._forget_copies
+            database,
+            self.follower,
+            self.events,
+            store,
+            self._send_for_repair,
+            self._forget_copies,
+            key_source=settings.key_source,
         )
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, self._send_for_repair)

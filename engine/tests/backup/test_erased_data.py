@@ -4,7 +4,7 @@ import gzip
 from contextlib import suppress
 
 import pytest
-from tests.backup.store import back_up
+from tests.backup.store import Prefix, back_up, restart
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, NodeProcess
@@ -48,6 +48,10 @@ def erase(client):
     assert [report[f"{it}_count"] for it in ("instance", "running", "message", "event")] == [2, 1, 1, 1]
 
 
+def wait_for_note(client, text):
+    wait_until(lambda: text in str(client.ask("erasures")["items"][0]["notes"]))
+
+
 def check_clean(client, folder, other):
     wait_until(lambda: client.keys() == [other] and client.ask("erasures")["items"][0]["state"] == "clean", seconds=500)
     assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]
@@ -85,9 +89,43 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
 
 
 @pytest.mark.chaos
-def test_no_node_of_three_keeps_a_byte(tmp_path):
+def test_no_node_of_three_keeps_a_byte_although_the_active_one_fails(tmp_path):
     """This takes five minutes, because the log servers compact their Raft logs by a timer."""
-    with Cluster(tmp_path, "--view", "yes") as cluster, ViewClient(cluster.nodes[2].port, retries=True) as client:
-        other = fill(client)
-        erase(client)
-        check_clean(client, tmp_path, other)
+    with Cluster(tmp_path, "--view", "yes") as cluster:
+        cluster.deploy(ONE_TASK)
+        cluster.wait_for_views()
+        active = cluster.nodes[0].status()["view_node"]
+        with ViewClient(cluster.nodes[(active + 1) % 3].port, retries=True) as client:
+            other = fill(client)
+            cluster.take_snapshots()
+            erase(client)
+            cluster.kill_machine(active)
+            wait_until(lambda: client.keys() == [other])
+            wait_for_note(client, f"Node {active} is down")
+            # The others finish their part first.
+            wait_until(lambda: all(it.status()["snapshot_position"] > 36 for it in cluster.running.values()))
+            cluster.start(active)
+            check_clean(client, tmp_path, other)
+
+
+@pytest.mark.chaos
+def test_a_restore_in_place_spares_another_clusters_instance_and_the_report_waits_for_rollback_data(
+    tmp_path, store, prefix
+):
+    theirs = Prefix(store)
+    # Like release 1.6.0, this backs up no history.
+    with NodeProcess(tmp_path / "theirs", "--view", "no", *theirs.options) as node, ViewClient(node.port) as client:
+        client.deploy(ONE_TASK)
+        key = client.start()
+        assert back_up(node) == "done"
+    options = "--view", "yes", *prefix.options
+    with NodeProcess(tmp_path / "ours", *options) as node, ViewClient(node.port, retries=True) as client:
+        client.deploy(ONE_TASK)
+        assert [client.start(note="canary")] == client.keys() == [key]
+        result_of(client.request("POST", "erasures", json={"instances": [key], "cancel_running": True}))
+        restart(node, *options, "--data-epoch", "1", "--restore-from", f"{theirs.name}/1")
+        wait_for_note(client, "another cluster")
+        wait_for_note(client, "Node 0 keeps data for a rollback")
+        assert node.request("/previous/delete", "POST")[0] == 200
+        send(client, event(2, subject="bob"))
+        check_clean(client, node.folder, key)

@@ -109,6 +109,29 @@ def test_another_clusters_instance_with_the_same_key_stays(scenario):
     assert len(scenario.keys()) == 2
 
 
+@pytest.mark.parametrize(("key_source", "kept_count"), [("", 0), ("other-cluster", 2)])
+@pytest.mark.parametrize("unknown", ["erased", "restored"])
+def test_a_key_without_a_known_start_erases_only_in_its_own_clusters_data(scenario, key_source, kept_count, unknown):
+    def restore(source):
+        clear_tables(scenario.database)
+        Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
+        scenario.database.execute("UPDATE instances SET is_partial = ?", (unknown == "restored",))
+        scenario.view.settings = replace(scenario.view.settings, key_source=source)
+        scenario.restart()
+        asyncio.run(scenario.view.erasures.prepare())
+        apply(scenario)
+        return len(scenario.keys())
+
+    key = run(scenario)
+    scenario.catch_up()
+    scenario.database.execute("UPDATE instances SET is_partial = ?", (unknown == "erased",))
+    name = erase(scenario, instances=[key])["id"]
+
+    # The second is this cluster's own backup of the restored data.
+    assert restore(key_source) == restore("") == kept_count
+    assert ("another cluster" in str(scenario.ask(f"erasures/{name}")["notes"])) == bool(kept_count)
+
+
 def test_alerts_and_deliveries_lose_the_error_of_an_erased_instance(scenario):
     key, alerts = scenario.start(), scenario.view.alerts
     (job,) = scenario.take("pay")
@@ -171,7 +194,7 @@ def test_a_restore_of_an_expired_called_instance_erases_it_and_reopens_the_repor
     assert scenario.ask(f"erasures/{report['id']}")["state"] == "erased"
 
 
-def test_an_erasure_waits_for_the_store_and_each_standby(scenario):
+def test_an_erasure_waits_for_the_store_and_each_node(scenario):
     name, erasures = erase(scenario, business_key=ANN)["id"], scenario.view.erasures
     progress = scenario.view.follower.progress
     progress.uploaded_erasures, progress.rewritten_erasures = (), {1: (name,), 2: ()}
@@ -180,6 +203,10 @@ def test_an_erasure_waits_for_the_store_and_each_standby(scenario):
     assert "node 2" in standby
     progress.uploaded_erasures = progress.rewritten_erasures[2] = (name,)
     assert erasures.list_obstacles(erasures.entries[name]) == []
+    progress.missing_nodes, progress.nodes_with_old_data = {1: 0}, [2]
+    down, old = erasures.list_obstacles(erasures.entries[name])
+    assert "Node 1 is down" in down
+    assert "Node 2 keeps data for a rollback" in old
 
 
 def test_the_key_of_a_job_or_an_incident_is_refused(scenario):
