@@ -122,7 +122,7 @@ def test_no_acknowledged_event_is_lost_by_a_kill_or_a_rebuild(node, client):
             wait_until(lambda: len(acknowledged) > 20)
             find_view(node).kill()
             wait_until(lambda: len(acknowledged) > 60)
-            view = find_view(node)
+            view = wait_until(lambda: find_view(node))
         finally:
             node.kill()
         list(senders)
