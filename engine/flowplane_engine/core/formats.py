@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from flowplane_engine.core.events import FormatRaised
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.events import Event
+    from flowplane_engine.core.state import State
 
 DECISIONS_FORMAT: Final = 3
 CONDITIONS_FORMAT: Final = 4
@@ -22,7 +23,13 @@ _NEEDS: Final = {
 }
 
 
-def require_format(tokens: Tokens, needed: int, max_format: int) -> None:
+class _Emitter(Protocol):
+    state: State
+
+    def emit(self, event: Event) -> None: ...
+
+
+def require_format(tokens: _Emitter, needed: int, max_format: int) -> None:
     """Raise the data's format if it is lower. `max_format` is the highest one that all nodes read.
 
     Raises:

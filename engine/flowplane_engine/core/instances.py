@@ -292,10 +292,10 @@ class Job(_Wait):
     """Work for a worker. `due` is its deadline while it is activated, and its retry time after a failure.
 
     A blocked job has failed with no retries left, and waits until its incident is resolved. Ready jobs are activated in
-    the order of their `turn`, in memory and on disk.
+    the order of their `rank`, in memory and on disk.
     """
 
-    __slots__ = ("is_active", "is_blocked", "own_headers", "retries", "turn", "type")
+    __slots__ = ("is_active", "is_blocked", "own_headers", "rank", "retries", "type")
 
     def __init__(self, key: int, owner: ElementInstance, type: str, retries: int, own_headers: bytes) -> None:  # noqa: A002
         super().__init__(key, owner)
@@ -303,7 +303,7 @@ class Job(_Wait):
         self.type = intern(type)
         self.retries = retries
         self.own_headers = own_headers
-        self.turn = key
+        self.rank = key
         self.is_active = False
         self.is_blocked = False
 

@@ -28,13 +28,13 @@ class JobQueue(OrderedDict[int, Job]):
         """Add a job that may come before others."""
         self[job.key] = job
         self.move_to_end(job.key, last=False)
-        self._unsorted_until = max(self._unsorted_until, job.turn)
+        self._unsorted_until = max(self._unsorted_until, job.rank)
 
     def list_first(self, limit: int) -> list[Job]:
         """Return the first ones in memory."""
         if until := self._unsorted_until:
             self._unsorted_until = 0
-            unsorted = takewhile(lambda job: job.turn <= until, self.values())
-            for job in sorted(unsorted, key=attrgetter("turn", "key"), reverse=True):
+            unsorted = takewhile(lambda job: job.rank <= until, self.values())
+            for job in sorted(unsorted, key=attrgetter("rank", "key"), reverse=True):
                 self.move_to_end(job.key, last=False)
         return list(islice(self.values(), limit))

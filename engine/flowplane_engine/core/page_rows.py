@@ -68,14 +68,14 @@ class PageStore(Protocol):
 
 
 class Page(msgspec.Struct, array_like=True, gc=False):
-    """`shift` is that of `Totals` when it was written, and `turns` has the turn of each job."""
+    """`shift` is that of `Totals` when it was written, and `ranks` has the rank of each job."""
 
     key: int
     kind: Kind
     shift: int
     instances: list[rows.InstanceRow] = []
     waits: list[rows.WaitRow] = []
-    turns: dict[int, int] = {}
+    ranks: dict[int, int] = {}
     messages: list[rows.MessageRow] = []
     remote_subscriptions: list[Subscribe] = []
 
@@ -96,7 +96,7 @@ class Totals(msgspec.Struct):
 
     pages: int = 0
     shift: int = 0
-    last_turn: int = 0
+    last_rank: int = 0
     counts: dict[tuple[str, ...], dict[tuple[str, ...], int]] = {}
 
     def add(self, tallies: Iterable[Tally], sign: int) -> None:
@@ -162,7 +162,7 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
             tallies.append((("due",), held_by, 1))
         if type(wait) is rows.JobRow:
             if not (wait.is_active or wait.is_blocked or wait.due):
-                entries.append((common_digest("jobs", wait.type, *group), page.turns[key], key))
+                entries.append((common_digest("jobs", wait.type, *group), page.ranks[key], key))
                 tallies.append((("jobs", wait.type), group, 1))
             if wait.type == NATIVE_USER_TASK_TYPE:
                 entries.append((common_digest("user tasks"), 0, key))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from flowplane_engine.core import page_rows, row_mapping
 from flowplane_engine.core.instances import ElementInstance, Job
@@ -27,17 +27,40 @@ from flowplane_engine.core.topics import FEW_ENTRIES
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-    from flowplane_engine.core.instances import Wait
-    from flowplane_engine.core.message_buffer import Message
+    from flowplane_engine.core.instances import MessageSubscription, Wait
+    from flowplane_engine.core.job_queue import JobQueue
+    from flowplane_engine.core.message_buffer import Message, MessageBuffer
     from flowplane_engine.core.page_rows import PageStore, Tally
+    from flowplane_engine.core.process_versions import ProcessVersions
     from flowplane_engine.core.requests import Subscribe
-    from flowplane_engine.core.state import State
-    from flowplane_engine.core.topics import Topic
+    from flowplane_engine.core.topics import Subscriptions, Topic
 
 # One lookup stops when it has brought this much into memory.
 MAX_LOADED_BYTES: Final = 8 * 1024 * 1024
 _PORTION: Final = 64
 _MAX_CURSORS: Final = 1000
+
+
+class _Tables(Protocol):
+    """What paging uses of `State`."""
+
+    now: int
+    last_key: int
+    last_rank: int
+    paused: frozenset[str]
+    processes: ProcessVersions
+    instances: dict[int, ElementInstance]
+    waits: dict[int, Wait]
+    messages: MessageBuffer
+    ready_jobs: dict[str, JobQueue]
+    message_subscriptions: Subscriptions[MessageSubscription]
+    remote_subscriptions: Subscriptions[Subscribe]
+
+    def set_paged_jobs(self, job_type: str, count: int) -> None: ...
+    def drop_tree(self, instances: Iterable[ElementInstance]) -> None: ...
+    def lock_key(self, instance: ElementInstance) -> None: ...
+    def restore_wait(self, wait: Wait, rank: int | None) -> None: ...
+    def restore_message(self, message: Message) -> None: ...
 
 
 class Pages:
@@ -50,7 +73,7 @@ class Pages:
 
     store: PageStore
 
-    def __init__(self, state: State) -> None:
+    def __init__(self, state: _Tables) -> None:
         self.totals = Totals()
         self.loaded_bytes = 0
         self.is_from_checkpoint = False
@@ -64,7 +87,7 @@ class Pages:
     def adopt(self, totals: Totals) -> None:
         """Continue with a store that has pages."""
         self.totals, self.is_from_checkpoint = totals, True
-        self._state.last_turn = max(self._state.last_turn, totals.last_turn)
+        self._state.last_rank = max(self._state.last_rank, totals.last_rank)
         for (name,), size in self.count("unreceived").items():
             self._state.messages.count_unreceived(name, size)
         self.count_jobs()
@@ -93,10 +116,10 @@ class Pages:
             for wait in instance.waits:
                 page.waits.append(row_mapping.make_wait_row(wait))
                 if type(wait) is Job:
-                    page.turns[wait.key] = wait.turn
+                    page.ranks[wait.key] = wait.rank
         self._put(page)
         self._state.drop_tree(instances)
-        self.totals.last_turn = self._state.last_turn
+        self.totals.last_rank = self._state.last_rank
 
     def store_message(self, message: Message) -> None:
         """Page out a message."""
@@ -140,7 +163,7 @@ class Pages:
 
     def load_jobs(self, job_type: str, limit: int) -> int:
         """Load the first ready jobs. Return how many of the queue's first are now sure to be in memory."""
-        in_memory = [(job.turn, job.key, 0) for job in self._state.ready_jobs[job_type].list_first(limit)]
+        in_memory = [(job.rank, job.key, 0) for job in self._state.ready_jobs[job_type].list_first(limit)]
         on_disk = [
             entry
             for group in self.count("jobs", job_type)
@@ -233,7 +256,7 @@ class Pages:
                 pass
             state.lock_key(root := state.instances[key])
             for row in page.waits:
-                state.restore_wait(row_mapping.build_wait(state.instances[row.owner_key], row), page.turns.get(row.key))
+                state.restore_wait(row_mapping.build_wait(state.instances[row.owner_key], row), page.ranks.get(row.key))
             self.loaded_bytes += root.tree_size
         for message in map(row_mapping.build_message, page.messages):
             state.restore_message(message)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.formats import LATEST_FORMAT
@@ -50,7 +50,7 @@ class Room:
     refusal: str = ""
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple
-    find_common_format: Callable[[], int] = field(default_factory=lambda: lambda: LATEST_FORMAT)
+    find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
 
     @property
     def default_limits(self) -> Limits:

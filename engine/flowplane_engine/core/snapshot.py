@@ -75,7 +75,7 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
 def _load_definitions(tables: rows.Tables) -> State:
     state = State(tables.partition, len(tables.other_partitions) + 1)
     state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
-    state.last_key = state.last_turn = tables.last_key
+    state.last_key = state.last_rank = tables.last_key
     state.signals.extend(tables.signals)
     state.apply(ControlsChanged(tables.controls))
     for resource in tables.resources:

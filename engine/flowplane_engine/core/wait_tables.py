@@ -42,7 +42,7 @@ class WaitTables:
         self.instances: dict[int, ElementInstance] = {}
         self.waits: dict[int, Wait] = {}
         self.messages = MessageBuffer()
-        self.last_turn = 0
+        self.last_rank = 0
         self.ready_jobs: dict[str, JobQueue] = {}
         self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions(is_by_key=True)
@@ -152,8 +152,8 @@ class WaitTables:
         return job
 
     def _offer_job(self, job: Job) -> None:
-        # A snapshot has no turns, and its jobs get their keys instead.
-        job.turn = self.last_turn = job.key if job.key > self.last_turn else self.last_turn + 1
+        # A snapshot has no ranks, and its jobs get their keys instead.
+        job.rank = self.last_rank = job.key if job.key > self.last_rank else self.last_rank + 1
         if not self.is_held(job.owner):
             self._find_queue(job.type)[job.key] = job
 
@@ -228,7 +228,7 @@ class WaitTables:
         self.add_wait(step)
         self.due.schedule(step, event.due)
 
-    def restore_wait(self, wait: Wait, turn: int | None = None) -> None:
+    def restore_wait(self, wait: Wait, rank: int | None = None) -> None:
         """Add a wait from a snapshot or a page."""
         last_key = self.last_key
         self.add_wait(wait)
@@ -236,7 +236,7 @@ class WaitTables:
         self.due.schedule(wait, wait.due)
         match wait:
             case Job():
-                wait.turn = turn or wait.key
+                wait.rank = rank or wait.key
                 if wait.is_ready:
                     self._offer_again(wait)
                 if wait.type == NATIVE_USER_TASK_TYPE:

@@ -68,7 +68,7 @@ class Waiter:
 
     Attributes:
         pending_jobs, pending_bytes: what is handed out or being fetched, and not yet with the worker.
-        promised: the partition of this node that has the next turn.
+        promised: the partition of this node that serves it next.
     """
 
     def __init__(

@@ -17,6 +17,7 @@ from typing import Final
 from flowplane_engine import __version__
 from flowplane_engine.storage.folder import UNPROVEN
 from flowplane_engine.storage.layout import LAYOUT_FILE
+from flowplane_engine.storage.snapshots import PAGES
 from flowplane_engine.storage.usage import INHERITED_FILE, HourlyCounts, read_inherited
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, sync, sync_tree, write_durably
@@ -181,6 +182,8 @@ class DataVersions:
         """
         entries = [path for name in _ENTRIES if (path := self._path / name).exists()]
         originals = sorted(path for entry in entries for path in (entry, *entry.rglob("*")))
+        # Page files are made again from the snapshots.
+        originals = [it for it in originals if PAGES not in it.relative_to(self._path).parts]
         # Once for the copy, and once for the next snapshot.
         needed_bytes = 2 * sum(path.stat().st_size for path in originals) + spare_bytes
         if shutil.disk_usage(self._path).free < needed_bytes:
