@@ -204,7 +204,7 @@ static-stability: setup-development ## Test engines with the control plane stopp
 screenshots: setup-browser ## Regenerate the screenshots in docs/images
 	$(BIN)/python -m tools.screenshots.tour
 
-bench: bench-product bench-queue bench-engine bench-doors ## Run the product, queue, engine and API benchmarks in sequence (two idle cores; an hour)
+bench: bench-product bench-queue bench-engine bench-doors ## Run the product, queue, engine and API benchmarks in sequence (two idle cores; an hour and a half)
 
 bench-product: setup-development ## Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
 	$(BIN)/python -m tools.bench.figures
@@ -215,7 +215,7 @@ bench-first-demo: setup ## Time the first demo with empty caches, beside that of
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m tools.bench.queue
 
-bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 16 minutes)
+bench-engine: setup-development ## Measure the engine against its targets and peers (git history, Java, Maven; about 40 minutes; ARGS=--help: parts)
 	@$(BIN)/python -m tools.bench.engine $(ARGS)
 
 bench-growth: setup-development ## Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)
@@ -250,7 +250,7 @@ format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff check --fix .
 
 lock: setup-development lock-programs ## Regenerate the lock files (UPGRADE=1: with the newest versions)
-	for name in engine log-server conformance runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
+	for name in engine log-server conformance runtime embedded development bench peers; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	PATH="$(CURDIR)/$(BIN):$$PATH" npm install --package-lock-only --ignore-scripts --no-audit --no-fund
 

@@ -95,6 +95,7 @@ PURPOSES = {
     "servers": Needs(linked=WITH_GO, tools=(*JAVA_TOOLS, *PDF_LIBRARIES)),
     "kubernetes": Needs(linked=WITH_GO),
     "bench": Needs("bench", WITH_GO),
+    "peers": Needs("peers", (), JAVA_TOOLS),
 }
 
 

@@ -8,7 +8,6 @@ The load generators run on the same machine and share its cores with the node. R
 from __future__ import annotations
 
 import argparse
-import asyncio
 import json
 import os
 import signal
@@ -24,15 +23,13 @@ from benchmark.cluster import measure_cluster
 from benchmark.figures import Figure, table
 from benchmark.measuring import ROUNDS, run_callers, workers
 from benchmark.models import ONE_TASK, ORDER, model
-from benchmark.operaton import RunningOperaton, run_orders
+from benchmark.peers.comparison import measure_peers
 from benchmark.quota import measure_quota
 from benchmark.running_node import RunningNode
 from benchmark.scaling import CASES, measure_scaling
 from benchmark.waiting import measure_hot_path, measure_large, measure_small
 
 IDLE_SECONDS = 5
-OPERATON_WARM_UP = 500
-OPERATON_ORDERS = 2_000
 
 
 def measure_rates(node: RunningNode, options: Namespace) -> list[Figure]:
@@ -67,37 +64,6 @@ def measure_memory(node: RunningNode, _: Namespace) -> list[Figure]:
         return [Figure("idle memory", node.memory_mb(), 80, "MB", "RSS of node and log server")]
 
 
-def measure_operaton(node: RunningNode, options: Namespace) -> list[Figure]:
-    """Run the order with three tasks here and on Operaton."""
-    with node:
-        node.deploy(model("order", ORDER))
-        with workers(node, ORDER, streams=False):
-            result = run_callers(node, "order", 64, options.seconds)
-    with RunningOperaton(node.folder / "operaton") as operaton:
-        asyncio.run(run_orders(operaton.address, OPERATON_WARM_UP))
-        before = operaton.cpu_seconds()
-        rate = OPERATON_ORDERS / asyncio.run(run_orders(operaton.address, OPERATON_ORDERS))
-        cpu_ms = (operaton.cpu_seconds() - before) * 1000 / OPERATON_ORDERS
-    return [
-        Figure(
-            "order rate relative to Operaton 1.0.3",
-            result.rate / rate,
-            30,
-            "x",
-            f"{result.rate:,.0f}/s against {rate:.0f}/s",
-            is_at_most=False,
-        ),
-        Figure(
-            "Operaton's CPU per order relative to Flowplane's",
-            cpu_ms / result.cpu_ms,
-            30,
-            "x",
-            f"{cpu_ms:.1f} ms against {result.cpu_ms:.2f} ms",
-            is_at_most=False,
-        ),
-    ]
-
-
 PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
@@ -107,7 +73,7 @@ PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "small": measure_small,
     "large": measure_large,
     "cluster": measure_cluster,
-    "operaton": measure_operaton,
+    "peers": measure_peers,
 }
 
 
@@ -126,6 +92,8 @@ def _read_options() -> Namespace:
     parser.add_argument("--program", help="the flowplane-engine of a release; without it, this source is measured")
     parser.add_argument("--more-figures", type=json.loads, default=[], help="JSON: rows that were measured elsewhere")
     parser.add_argument("--baseline", help="the flowplane-engine of an earlier release")
+    parser.add_argument("--postgres", type=Path, help="the program of PostgreSQL's server, for the peers")
+    parser.add_argument("--temporal", type=Path, help="the program of Temporal's command line")
     for name, known, what in (("--only", PARTS, "parts"), ("--cases", CASES, "cases of scaling")):
         parser.add_argument(name, type=partial(_choose, known), default=list(known), help=f"{what}: {', '.join(known)}")
     parser.add_argument("--small", type=int, default=1_000_000, help="how many small instances wait (%(default)s)")
@@ -133,7 +101,7 @@ def _read_options() -> Namespace:
     options = parser.parse_args()
     if not all(it > 0 for it in (options.seconds, options.small, options.large)):
         parser.error("--seconds, --small and --large must be above 0.")
-    for part, name in (("hot-path", "baseline"), ("small", "baseline")):
+    for part, name in (("hot-path", "baseline"), ("small", "baseline"), ("peers", "postgres"), ("peers", "temporal")):
         if part in options.only and not getattr(options, name):
             parser.error(f"The part {part} needs --{name}, which `make bench-engine` provides.")
     return options

@@ -20,13 +20,15 @@ import requests
 from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
+from embedded.conda import provide_prefix
 from embedded.engine import SOURCE, provide_engine
 from embedded.environment import chosen_ports
 from embedded.home import prepare_cache
 from embedded.http_client import UserClient, wait_for
 from embedded.machine import prepare_machine, running
 from embedded.processes import run
-from embedded.setup import CHECKOUT
+from embedded.programs import POSTGRES, provide_program
+from embedded.setup import CHECKOUT, set_up
 from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
 from tools.bench.first_demo import BASELINE
 from tools.bench.idle_clusters import measure_idle_clusters
@@ -57,6 +59,10 @@ def _provide_programs() -> list[str]:
         programs = {"program": provide_engine(home.cache) / "flowplane-engine"}
         if only is None or "hot-path" in only or "small" in only:
             programs["baseline"] = build_release(BASELINE, home.cache) / "flowplane-engine"
+        if only is None or "peers" in only:
+            set_up("peers")
+            programs["postgres"] = provide_program(home.cache, POSTGRES)
+            programs["temporal"] = provide_prefix(home.cache, "temporal") / "bin" / "temporal"
     return [f"--{name}={path}" for name, path in programs.items()]
 
 

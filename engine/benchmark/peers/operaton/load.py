@@ -9,6 +9,7 @@ from typing import Any
 
 import aiohttp
 
+from benchmark.costs import CALLERS
 from benchmark.models import ORDER
 
 START_CALLERS = 8
@@ -32,39 +33,43 @@ def _model() -> bytes:
     return MODEL.format(tasks=tasks, flows=flows).encode()
 
 
-async def run_orders(address: str, count: int) -> float:
-    """Deploy the order, run this many of them to their end, and return how many seconds that took."""
+async def deploy(address: str) -> None:
+    """Deploy the order."""
     async with aiohttp.ClientSession(f"{address}/", raise_for_status=True) as session:
         form = aiohttp.FormData({"deployment-name": "order"})
         form.add_field("order.bpmn", _model(), filename="order.bpmn")
         await (await session.post("deployment/create", data=form)).read()
-        load = _Load(session, count)
-        start_time = time.perf_counter()
-        async with asyncio.TaskGroup() as group:
-            for _ in range(START_CALLERS):
-                group.create_task(load.start_orders())
-            for topic in ORDER:
-                group.create_task(load.work(topic))
-        return time.perf_counter() - start_time
+
+
+async def run_orders(address: str, seconds: float) -> int:
+    """Start orders for this long, run them to their end, and return their number."""
+    async with aiohttp.ClientSession(f"{address}/", raise_for_status=True) as session, asyncio.TaskGroup() as group:
+        load, end = _Load(session), time.perf_counter() + seconds
+        for topic in ORDER:
+            group.create_task(load.work(topic, end))
+        for _ in range(START_CALLERS):
+            group.create_task(load.start_orders(end))
+    return load.started
 
 
 class _Load:
-    def __init__(self, session: aiohttp.ClientSession, count: int) -> None:
+    def __init__(self, session: aiohttp.ClientSession) -> None:
         self._session = session
-        self._count = count
-        self._left = count
+        self._open_orders = asyncio.Semaphore(CALLERS)
+        self.started = 0
 
-    async def start_orders(self) -> None:
+    async def start_orders(self, end: float) -> None:
         variables = {
             "orderId": {"value": "o-12345", "type": "String"},
             "amount": {"value": 99.5, "type": "Double"},
             "customer": {"value": '{"name":"Ada","country":"SE"}', "type": "String"},
         }
-        while self._left > 0:
-            self._left -= 1
+        while time.perf_counter() < end:
+            self.started += 1
+            await self._open_orders.acquire()
             await self._post("process-definition/key/order/start", {"variables": variables})
 
-    async def work(self, topic: str) -> None:
+    async def work(self, topic: str, end: float) -> None:
         completed = 0
         fetch = {
             "workerId": topic,
@@ -72,7 +77,7 @@ class _Load:
             "asyncResponseTimeout": 1000,
             "topics": [{"topicName": topic, "lockDuration": 60_000}],
         }
-        while completed < self._count:
+        while time.perf_counter() < end or completed < self.started:
             tasks = await self._post("external-task/fetchAndLock", fetch)
             for first in range(0, len(tasks), COMPLETIONS_AT_ONCE):
                 await asyncio.gather(
@@ -83,6 +88,8 @@ class _Load:
     async def _complete(self, topic: str, task_id: str) -> None:
         result = {"done": {"value": True, "type": "Boolean"}}
         await self._post(f"external-task/{task_id}/complete", {"workerId": topic, "variables": result})
+        if topic == ORDER[-1]:
+            self._open_orders.release()
 
     async def _post(self, path: str, content: Any) -> Any:
         async with self._session.post(path, json=content) as response:
