@@ -44,13 +44,17 @@ def measure_small(template: RunningNode, options: Namespace) -> list[Figure]:
     """Fill both releases with small instances, and kill them."""
     earlier = RunningNode([options.baseline], template.folder)
     with running_cluster(template, 1, 1, *_SMALL_NODE) as (node,):
-        figures, count, seconds = _fill_and_kill(node, "small instances", options.small, lambda: VARIABLES)
-        if count < options.small:
-            return figures
         with running_cluster(earlier, 1, 1, *_NO_VIEW) as (baseline,):
-            figures.append(_compare_orders("CPU for an order beside them", node, baseline, options.seconds))
-            uvloop.run(_fill(baseline, count, lambda: VARIABLES))
+            uvloop.run(_fill(baseline, options.small, lambda: VARIABLES))
+            held = _measure_filling(node, "small instances", options.small, lambda: VARIABLES)
+            if not held.is_met:
+                return [held]
+            # One restart follows the other, because machine speed drifts.
+            filled_mib, seconds = node.peak_memory_mib(), _time_restart(node)
             peak, earlier_seconds = baseline.peak_memory_mib(), _time_restart(baseline)
+        figures = [held, _measure_peak(node, filled_mib, seconds)]
+        with running_cluster(earlier, 1, 1, *_NO_VIEW) as (empty,):
+            figures.append(_compare_orders("CPU for an order beside them", node, empty, options.seconds))
     method = f"to a completed job: {seconds:.1f} s against {earlier_seconds:.1f} s; the baseline took {peak:,.0f} MiB"
     return [*figures, Figure("time to serve them after a kill", seconds / earlier_seconds, 0.25, "x", method)]
 
@@ -58,7 +62,9 @@ def measure_small(template: RunningNode, options: Namespace) -> list[Figure]:
 def measure_large(template: RunningNode, options: Namespace) -> list[Figure]:
     """Fill a node with instances of 5 kB, and kill it."""
     with running_cluster(template, 1, 1, *_SMALL_NODE) as (node,):
-        return _fill_and_kill(node, "instances of 5 kB", options.large, _make_large_variables)[0]
+        held = _measure_filling(node, "instances of 5 kB", options.large, _make_large_variables)
+        filled_mib, seconds = node.peak_memory_mib(), _time_restart(node)
+        return [held, _measure_peak(node, filled_mib, seconds)]
 
 
 def _make_large_variables() -> str:
@@ -67,26 +73,21 @@ def _make_large_variables() -> str:
     return json.dumps({f"field{index}": text[index * 235 : (index + 1) * 235] for index in range(20)})
 
 
-def _fill_and_kill(
-    node: RunningNode, what: str, wanted: int, make_variables: Callable[[], str]
-) -> tuple[list[Figure], int, float]:
-    """Return the figures, how many instances the node took, and the seconds of its restart."""
+def _measure_filling(node: RunningNode, what: str, wanted: int, make_variables: Callable[[], str]) -> Figure:
     started_at = time.perf_counter()
     count, refusals = uvloop.run(_fill(node, wanted, make_variables))
-    filling = f"filled in {time.perf_counter() - started_at:.0f} s, with {refusals:,} refusals"
-    filled_mib, seconds = node.peak_memory_mib(), _time_restart(node)
+    method = f"filled in {time.perf_counter() - started_at:.0f} s, with {refusals:,} refusals"
+    return Figure(f"a node of {MEMORY_MIB} MiB holds", count, wanted, what, method, is_at_most=False)
+
+
+def _measure_peak(node: RunningNode, filled_mib: float, restart_seconds: float) -> Figure:
     together_mb = node.measure_snapshot_peak_mb()
     restarted_mib = node.peak_memory_mib()
     method = (
-        f"{filled_mib:.0f} while it fills, {restarted_mib:.0f} after a kill and a snapshot; {together_mb:.0f} MB "
-        "(PSS) with the log server and the snapshot's writer"
+        f"{filled_mib:.0f} while it fills, {restarted_mib:.0f} in a restart of {restart_seconds:.1f} s and a snapshot; "
+        f"{together_mb:.0f} MB (PSS) with the log server and the snapshot's writer; {node.disk_mb():,.0f} MB of disk"
     )
-    held = f"{filling}; {node.disk_mb():,.0f} MB of disk; serving {seconds:.1f} s after a kill"
-    figures = [
-        Figure(f"a node of {MEMORY_MIB} MiB holds", count, wanted, what, held, is_at_most=False),
-        Figure(f"its peak RSS with {count:,} {what}", max(filled_mib, restarted_mib), MEMORY_MIB, "MiB", method),
-    ]
-    return figures, count, seconds
+    return Figure("its peak RSS with them", max(filled_mib, restarted_mib), MEMORY_MIB, "MiB", method)
 
 
 async def _fill(node: RunningNode, wanted: int, make_variables: Callable[[], str]) -> tuple[int, int]:
