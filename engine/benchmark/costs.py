@@ -7,7 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import inf
 
 import uvloop
@@ -22,6 +22,7 @@ CALLERS = 64
 CLIENTS = "clients"
 ENGINE = NODE, LOG_SERVER
 _VIEW_SECONDS = 300
+_IDLE_SECONDS = 4
 
 # The CPU seconds of processes, by role and node.
 CpuTimes = dict[tuple[str, int], float]
@@ -58,6 +59,11 @@ class Cost:
         for process, seconds in after.items():
             self.cpu[process] += seconds - before.get(process, 0)
 
+    def without(self, idle: CpuTimes) -> Cost:
+        """Return the cost less what idle processes, which use this much each second, take in the same time."""
+        seconds = self.seconds + self.view_seconds
+        return replace(self, cpu={key: max(it - idle.get(key, 0) * seconds, 0) for key, it in self.cpu.items()})
+
     def list_ms(self, *roles: str) -> list[float]:
         """Return the CPU for an order of each process with one of these roles, or of all."""
         return [it * 1000 / self.orders for (role, _), it in self.cpu.items() if it and (role in roles or not roles)]
@@ -79,6 +85,17 @@ def compare(loads: Sequence[tuple[list[RunningNode], Load]], seconds: float, rou
             return await interleave([await stack.enter_async_context(connected(*it)) for it in loads], seconds, rounds)
 
     return uvloop.run(run())
+
+
+def measure_idle(*clusters: list[RunningNode]) -> list[CpuTimes]:
+    """Return the CPU that the nodes and log servers of each new cluster use in a second."""
+    time.sleep(WARM_UP_SECONDS)
+    readings = [_read_cpu(nodes) for nodes in clusters]
+    time.sleep(_IDLE_SECONDS)
+    return [
+        {key: (it - before[key]) / _IDLE_SECONDS for key, it in _read_cpu(nodes).items() if key[0] in ENGINE}
+        for nodes, before in zip(clusters, readings, strict=True)
+    ]
 
 
 async def interleave(contenders: Sequence[Round], seconds: float, rounds: int = ROUNDS) -> list[Cost]:

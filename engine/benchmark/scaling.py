@@ -5,13 +5,13 @@ from __future__ import annotations
 from argparse import Namespace
 from dataclasses import dataclass, field, replace
 
-from benchmark.costs import CALLERS, CLIENTS, ENGINE, Cost, Load, compare
+from benchmark.costs import CALLERS, CLIENTS, ENGINE, Cost, CpuTimes, Load, compare, measure_idle
 from benchmark.figures import Figure
 from benchmark.running_cluster import running_cluster
 from benchmark.running_node import LOG_SERVER, NODE, VIEW, RunningNode
 
 _ROLES = NODE, LOG_SERVER, VIEW, CLIENTS
-_COLUMNS = "case", "nodes", "callers", "orders/s here", *_ROLES, "nodes and log servers", "appends"
+_COLUMNS = "case", "nodes", "callers", "orders/s here", *_ROLES, "nodes and log servers", "with idle CPU", "appends"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,16 +39,19 @@ CASES = {
 
 def measure_scaling(template: RunningNode, options: Namespace) -> list[Figure]:
     """Print the CPU by role of each chosen case, and return its ratios."""
-    print(f"CPU of each process in ms, and appends, for an order:\n\n| {' | '.join(_COLUMNS)} |")
+    print(f"CPU of each process in ms, less its idle CPU, and appends, for an order:\n\n| {' | '.join(_COLUMNS)} |")
     print("|---" * len(_COLUMNS) + "|")
     figures: list[Figure] = []
     costs: list[Cost] = []
     for name in options.cases:
         case = CASES[name]
         with running_cluster(template, 1, 1) as single, running_cluster(template, case.nodes, case.partitions) as nodes:
+            single_idle, idle = measure_idle(single, nodes)
             one, cost = compare([(single, replace(case.load, callers=CALLERS)), (nodes, case.load)], options.seconds)
-        _print_row(name, case.nodes, case.load.callers, cost)
-        _print_row("its baseline", 1, CALLERS, one)
+        _print_row(name, case.nodes, case.load.callers, cost, idle)
+        _print_row("its baseline", 1, CALLERS, one, single_idle)
+        # Heartbeats go by the clock, so their share would grow with the number of nodes on this machine's cores.
+        one, cost = one.without(single_idle), cost.without(idle)
         figures += list_figures(name, cost, one)
         costs += one, cost
     print()
@@ -76,7 +79,8 @@ def list_figures(name: str, cost: Cost, one: Cost) -> list[Figure]:
     return figures
 
 
-def _print_row(name: str, nodes: int, callers: int, cost: Cost) -> None:
+def _print_row(name: str, nodes: int, callers: int, whole: Cost, idle: CpuTimes) -> None:
+    cost = whole.without(idle)
     by_role = " | ".join(" ".join(f"{it:.3f}" for it in cost.list_ms(role)) for role in _ROLES)
-    sums = f"{cost.sum_ms(*ENGINE):.2f} | {cost.appends / cost.orders:.2f}"
+    sums = f"{cost.sum_ms(*ENGINE):.2f} | {whole.sum_ms(*ENGINE):.2f} | {cost.appends / cost.orders:.2f}"
     print(f"| {name} | {nodes} | {callers} | {cost.orders / cost.seconds:,.0f} | {by_role} | {sums} |", flush=True)

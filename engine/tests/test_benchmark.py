@@ -42,8 +42,8 @@ def test_light_client_reads_long_responses_and_errors(tmp_path):
 
 def test_capacity_is_derived_from_the_busiest_process():
     one = Cost(1000, cpu={("node", 0): 0.9, ("log server", 0): 0.1, ("view", 0): 0.45})
-    three = Cost(2000, cpu={("node", 0): 0.5, ("node", 1): 0.6, ("log server", 0): 0.4, ("view", 0): 0.9})
-    figures = list_figures("three-saturated", three, one)
+    three = Cost(2000, seconds=2, cpu={("node", 0): 0.5, ("node", 1): 0.8, ("log server", 0): 0.4, ("view", 0): 0.9})
+    figures = list_figures("three-saturated", three.without({("node", 1): 0.1}), one)
     assert [figure.value for figure in figures] == pytest.approx([0.75, 3, 2])
     assert "missed by 13%" in figures[2].row()
     assert table(figures).endswith("goals met: 1 of 2")
