@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 _NOTE_VARIABLE: Final = "WHEN new.scope = new.instance BEGIN SELECT note_change(new.instance, new.name); END"
 _TRIGGERS: Final = (
     "UPDATE OF ended_at ON elements BEGIN SELECT note_change(new.instance, NULL); END",
+    "INSERT ON elements WHEN new.ended_at IS NOT NULL BEGIN SELECT note_change(new.instance, NULL); END",
     f"INSERT ON variables {_NOTE_VARIABLE}",
     f"UPDATE ON variables {_NOTE_VARIABLE}",
 )

@@ -40,7 +40,7 @@ class Aggregates:
     def __init__(self) -> None:
         self._activity: defaultdict[tuple[int, str], list[int]] = defaultdict(lambda: [0] * len(Change))
         self._pace: dict[tuple[int, int], tuple[int, float, int, int]] = {}
-        self._workers: dict[tuple[int, str, str], int] = {}
+        self._workers: dict[tuple[int, str, str], list[int]] = {}
 
     def count(self, change: Change, process_id: str, now: int, number: int = 1) -> None:
         """Count instances or incidents."""
@@ -49,19 +49,21 @@ class Aggregates:
     def add_wait(self, step: int, since: int, now: int) -> None:
         """Note how long a token has waited at a step."""
         slot, duration = (step, now - now % MINUTE), max(now - since, 1)
-        count, log_sum, *longest = self._pace.get(slot, (0, 0.0, 0, 0))
-        self._pace[slot] = count + 1, log_sum + math.log(duration), *max((longest[0], longest[1]), (duration, now))
+        count, log_sum, longest, ended_at = self._pace.get(slot, (0, 0.0, 0, 0))
+        if duration > longest:
+            longest, ended_at = duration, now
+        self._pace[slot] = count + 1, log_sum + math.log(duration), longest, ended_at
 
     def add_worker(self, job_type: str, name: str, now: int) -> None:
         """Note that a worker has taken a job."""
-        self._workers[now // (PRESENCE_MS // 4), job_type, name] = now
+        self._workers.setdefault((now // (PRESENCE_MS // 4), job_type, name), [now, now])[1] = now
 
     def store(self, database: sqlite3.Connection) -> None:
         """Add the sums to the tables."""
         database.executemany(_ADD_ACTIVITY, [(*key, *counts) for key, counts in self._activity.items()])
         database.executemany(ADD_PACE, [(*key, *sums) for key, sums in self._pace.items()])
-        for (_, job_type, name), now in self._workers.items():
-            store_presence(database, job_type, name, now, now)
+        for (_, job_type, name), (since, until) in self._workers.items():
+            store_presence(database, job_type, name, min(since, until), until)
 
 
 def store_presence(database: sqlite3.Connection, job_type: str, name: str, since: int, until: int) -> None:

@@ -14,6 +14,7 @@ from flowplane_engine.projection.definitions import Definitions, Role
 from flowplane_engine.projection.end_order import EndOrder
 from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
+from flowplane_engine.projection.row_buffer import ElementRow, InstanceRow, RowBuffer
 from flowplane_engine.projection.traces import Traces
 
 if TYPE_CHECKING:
@@ -26,6 +27,11 @@ MAX_BUSINESS_ID_LENGTH: Final = 1000
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
+# In Python 3.11, reading an enum's member costs as much as a call.
+_TERMINATED, _KEPT, _PROCESS = e.Exit.TERMINATED, e.Exit.KEPT, Role.PROCESS
+_BEFORE_END: Final = """
+SELECT instance, parent, step, waiting_since, state = 'active', EXISTS (SELECT 1 FROM waits WHERE owner = ?1)
+FROM elements WHERE key = ?1"""
 # An activity that is compensated keeps the place of its first end.
 _END: Final = """
 UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
@@ -49,8 +55,8 @@ class Elements:
         self.definitions = Definitions(database)
         self.traces = Traces(database)
         self.order = EndOrder(database, partition)
-        self._sampler = TreeSampler(database)
-        self._database = database
+        self.buffer = RowBuffer(database)
+        self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
         self._interrupted: list[tuple[int, int]] = []
@@ -71,6 +77,8 @@ class Elements:
 
     def locate(self, key: int) -> tuple[int | None, int]:
         """Return the instance and step of an element instance. A definition has a step, but no instance."""
+        if (row := self.buffer.elements.get(key)) is not None:
+            return row.instance, row.step
         if (place := self._places.get(key)) is not None:
             return place
         if (place := self._execute("SELECT instance, step FROM elements WHERE key = ?", (key,)).fetchone()) is None:
@@ -104,10 +112,10 @@ class Elements:
         process_id, root = self.definitions.find_step(step).process_id, None
         if event.parent_key:
             caller, _ = self.locate(event.parent_key)
-            (root,) = self._execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (caller,)).fetchone()
-        self._execute(
-            "INSERT OR IGNORE INTO instances VALUES (?, ?, ?, 'active', ?, NULL, ?, ?, ?)",
-            (event.key, event.process_key, process_id, self.now, event.parent_key or None, root, self.is_restoring),
+            assert caller is not None
+            root = self._find_root(caller)
+        self.buffer.instances[event.key] = InstanceRow(
+            event.key, event.process_key, process_id, self.now, event.parent_key or None, root, int(self.is_restoring)
         )
         if root is not None:
             query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
@@ -116,8 +124,14 @@ class Elements:
             self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
         self.add_correlation_key(event.key, event.correlation_key)
         self._add(event.key, event.key, None, step, 0)
+        self._remember(event.key, event.key, step)
         self.traces.add_instance(event)
         self.aggregates.count(Change.STARTED, process_id, self.now)
+
+    def _find_root(self, key: int) -> int:
+        if (row := self.buffer.instances.get(key)) is not None:
+            return row.root or key
+        return int(self._execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (key,)).fetchone()[0])
 
     def _enter(self, event: e.ElementEntered) -> None:
         instance, parent_step = self.locate(event.parent_key)
@@ -128,61 +142,75 @@ class Elements:
         self._add(event.key, instance, event.parent_key, step, 1 << event.position if is_flow else 0)
 
     def _add(self, key: int, instance: int, parent: int | None, step: int, flows: int) -> None:
-        self._execute(
-            "INSERT OR IGNORE INTO elements (key, instance, parent, step, state, started_at, waiting_since, flows) "
-            "VALUES (?, ?, ?, ?, 'active', ?, ?, ?)",
-            (key, instance, parent, step, self.now, self.now, flows),
-        )
+        self.buffer.elements[key] = ElementRow(key, instance, parent, step, self.now, self.now, flows)
         self.order.note_start(key)
         self._sampler.count(instance, ROW_BYTES)
-        self._remember(key, instance, step)
 
     def _add_token(self, event: e.TokenArrived) -> None:
-        if event.flow <= _MAX_FLOW_BIT:
+        if event.flow > _MAX_FLOW_BIT:
+            return
+        if (row := self.buffer.elements.get(event.key)) is not None:
+            row.flows |= 1 << event.flow
+        else:
             self._execute("UPDATE elements SET flows = flows | ? WHERE key = ?", (1 << event.flow, event.key))
 
     def _leave(self, event: e.ElementLeft) -> None:
-        key, now, execute = event.key, self.now, self._execute
-        instance, step_id = self.locate(key)
-        assert instance is not None
-        del self._places[key]
-        step, is_terminated = self.definitions.find_step(step_id), event.how is e.Exit.TERMINATED
-        query = "SELECT waiting_since FROM elements WHERE key = ?"
-        since = execute(query, (key,)).fetchone()[0] if step.role in _TIMED_ROLES else None
-        execute("DELETE FROM waits WHERE owner = ?", (key,))
-        if since is None:
+        key, now, is_terminated = event.key, self.now, event.how is _TERMINATED
+        state, is_final = "terminated" if is_terminated else "completed", 0 if event.how is _KEPT else 1
+        self.buffer.drop_waits(key)
+        self._places.pop(key, None)
+        since: int | None
+        if (row := self.buffer.elements.get(key)) is None:
+            step_id, since = self._end_stored(key, state, is_final)
+        else:
+            step_id, since = row.step, row.waiting_since
+            self.traces.end_span(row.instance, key, row.parent, state, now)
+            row.state, row.ended_at, row.is_final = state, now, is_final
+            row.end_distance, row.end_rank = self.order.place_end(key)
+        if (step := self.definitions.find_step(step_id)).role not in _TIMED_ROLES:
+            return
+        if since is not None:
+            if is_terminated:
+                self._interrupted.append((step_id, since))
+            else:
+                self._add_wait(step_id, since)
+        if step.role == _PROCESS:
+            self._end_instance(key, step.process_id, is_canceled=is_terminated)
+
+    def _end_stored(self, key: int, state: str, is_final: int) -> tuple[int, int | None]:
+        """Return the element's step, and since when it has waited."""
+        now, execute = self.now, self._execute
+        instance, parent, step, since, is_active, has_waits = execute(_BEFORE_END, (key,)).fetchone()
+        if has_waits:
+            execute("DELETE FROM waits WHERE owner = ?", (key,))
+        if since is None or not is_active:
             ending = execute("UPDATE incidents SET ended_at = ? WHERE owner = ? AND ended_at IS NULL", (now, key))
             if ending.rowcount:
-                self.aggregates.count(Change.RESOLVED, step.process_id, now, ending.rowcount)
-        elif not is_terminated:
-            self._add_wait(step_id, since)
-        elif step.role != Role.PROCESS:
-            self._interrupted.append((step_id, since))
-        state = "terminated" if is_terminated else "completed"
-        if not self.is_restoring:
-            self.traces.end_span(instance, key, state, now)
-        execute(_END, (state, now, *self.order.place_end(key), event.how is not e.Exit.KEPT, key))
-        if step.role == Role.PROCESS:
-            state = "canceled" if is_terminated else "completed"
-            execute("UPDATE instances SET state = ?, ended_at = ? WHERE key = ?", (state, now, key))
-            self.aggregates.count(Change.ENDED, step.process_id, now)
-            if is_terminated:
-                # People cancel what is stuck, so these waits are not usual.
-                self._interrupted.clear()
+                process_id = self.definitions.find_step(step).process_id
+                self.aggregates.count(Change.RESOLVED, process_id, now, ending.rowcount)
+        # A compensation ends an element again, without a second span.
+        if is_active and not self.is_restoring:
+            self.traces.end_span(instance, key, parent, state, now)
+        execute(_END, (state, now, *self.order.place_end(key), is_final, key))
+        return step, since
+
+    def _end_instance(self, key: int, process_id: str, *, is_canceled: bool) -> None:
+        state = "canceled" if is_canceled else "completed"
+        if (row := self.buffer.instances.get(key)) is not None:
+            row.state, row.ended_at = state, self.now
+        else:
+            self.buffer.instance_ends.append((key, state, self.now))
+        self.aggregates.count(Change.ENDED, process_id, self.now)
+        if is_canceled:
+            # People cancel what is stuck, so these waits are not usual.
+            self._interrupted.clear()
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance, _ = self.locate(event.key)
-        rows = [
-            (instance, event.key, name, self.now, len(value), store_value(value))
-            for name, value in split(event.variables).items()
-        ]
-        self._sampler.count(instance, len(event.variables) + ROW_BYTES * len(rows))
-        self._database.executemany(
-            "INSERT INTO variables VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (instance, scope, name) DO UPDATE "
-            "SET changed_at = excluded.changed_at, size = excluded.size, value = excluded.value "
-            "WHERE value != excluded.value OR size != excluded.size",
-            rows,
-        )
+        variables = split(event.variables)
+        for name, value in variables.items():
+            self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
+        self._sampler.count(instance, len(event.variables) + ROW_BYTES * len(variables))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         self._execute(

@@ -17,15 +17,15 @@ class EndOrder:
 
     def __init__(self, database: sqlite3.Connection, partition: int) -> None:
         queries = (_LAST_KEY.format(table=table) for table in ("elements", "incidents"))
-        self._last_key: int = max(database.execute(query, key_range(partition)).fetchone()[0] for query in queries)
+        self.last_key: int = max(database.execute(query, key_range(partition)).fetchone()[0] for query in queries)
         self._ends = 0
 
     def note_start(self, key: int) -> None:
         """Note an element or an incident."""
-        if key > self._last_key:
-            self._last_key, self._ends = key, 0
+        if key > self.last_key:
+            self.last_key, self._ends = key, 0
 
     def place_end(self, key: int) -> tuple[int, int]:
         """Return how far the last key is from this element's, and how many have ended since that was given."""
         self._ends += 1
-        return self._last_key - key, self._ends
+        return self.last_key - key, self._ends

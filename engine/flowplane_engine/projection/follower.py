@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -28,8 +29,13 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# The log server appends nothing while it reads, and the view answers nothing while it stores.
+# The log server appends nothing while it reads.
 _READ_BYTES: Final = 128 * 1024
+# A larger transaction costs less for each row, but the view answers nothing while it stores.
+_STORED_BYTES: Final = 512 * 1024
+# From this load on, the view lets the log grow for a while, unless a client waits.
+_BUSY_EVENTS_PER_SECOND: Final = 1000
+_BUSY_ROUND_SECONDS: Final = 0.9
 # With less spare space, the view gives up its tables before the engine has to reject work.
 MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
 # A standby without history copies another view in seconds, while reading a long log under load takes minutes.
@@ -68,6 +74,8 @@ class Follower:
         self._database = database
         self._has_news = asyncio.Event()
         self._has_read = asyncio.Event()
+        self._is_awaited = asyncio.Event()
+        self._read_events = 0
         self._client: LogClient | None = None
         self._access: LogAccess | None = None
         self._should_clear = False
@@ -105,6 +113,7 @@ class Follower:
     async def wait_for(self, now: int) -> None:
         """Return when the file has everything up to this time."""
         while self.as_of < now:
+            self._is_awaited.set()
             self._has_read.clear()
             await self._has_read.wait()
 
@@ -127,9 +136,12 @@ class Follower:
 
     async def run(self) -> None:
         """Follow the logs until this is cancelled."""
+        began_at = time.monotonic()
         while True:
             await self._has_news.wait()
             self._has_news.clear()
+            self._is_awaited.clear()
+            before, began_at, self._read_events = began_at, time.monotonic(), 0
             progress = self.progress
             if self._should_clear:
                 self._clear()
@@ -137,6 +149,9 @@ class Follower:
                 await self._try_to_reach(progress)
             else:
                 self._verified.clear()
+            if self._read_events > _BUSY_EVENTS_PER_SECOND * max(began_at - before, _BUSY_ROUND_SECONDS / 4):
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._is_awaited.wait(), began_at + _BUSY_ROUND_SECONDS - time.monotonic())
 
     async def _try_to_reach(self, progress: Progress) -> None:
         # A standby may have become active since it has asked.
@@ -193,12 +208,13 @@ class Follower:
         reader, position = RecordReader(), projection.position
         while position < log.last:
             batches, start, stored = [], position, None
-            for message in await self._fetch(partition, position + 1, min(log.last - position, READ_RECORDS)):
+            for message in await self._fetch_many(partition, position, log.last):
                 if (found := frames.unwrap(message)) is None or found[0] != position + 1:
                     break
                 position += 1
                 if (batch := reader.read(found[1])) is not None:
                     batches.append(batch)
+                    self._read_events += len(batch.events)
                     stored = position, frames.checksum_of(message)
             if stored is not None:
                 projection.store_batches(batches, *stored)
@@ -241,6 +257,17 @@ class Follower:
                         return False
                 return True
         return False
+
+    async def _fetch_many(self, partition: int, after: int, last: int) -> list[bytes]:
+        """Return the messages for one transaction."""
+        messages: list[bytes] = []
+        size = 0
+        while size < _STORED_BYTES and (position := after + len(messages)) < last:
+            if not (some := await self._fetch(partition, position + 1, min(last - position, READ_RECORDS))):
+                break
+            messages += some
+            size += sum(map(len, some))
+        return messages
 
     async def _fetch(self, partition: int, position: int, limit: int) -> list[bytes]:
         return [message for _, message in await self.fetch(stream_name(partition), position, limit)]

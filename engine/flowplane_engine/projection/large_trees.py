@@ -14,7 +14,7 @@ from flowplane_engine.projection.retention import delete_instances
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
 # The `is_partial` of an instance that has lost elements here. Setting it tells the exports of `omitted_elements`.
 SHORTENED: Final = 2
@@ -64,15 +64,15 @@ ORDER BY key LIMIT {_ELEMENTS_AT_ONCE}"""
 class TreeSampler:
     """Estimates the trees' sizes at almost no cost: the one that completes a sample of bytes is charged with it."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
-        self._database = database
+    def __init__(self, execute: Callable[[str, tuple[int, int | None]], object]) -> None:
+        self._execute = execute
         self._bytes = 0
 
     def count(self, instance: int | None, size: int) -> None:
         """Count bytes that were stored for an instance."""
         self._bytes += size
         if self._bytes >= _SAMPLE_BYTES:
-            self._database.execute(_ADD, (self._bytes, instance))
+            self._execute(_ADD, (self._bytes, instance))
             self._bytes = 0
 
 
@@ -121,7 +121,7 @@ class LargeTrees:
 
     def _find_earlier(self) -> Iterator[None]:
         """Charge the rows that an earlier release has stored, once. The root 0 says that this is done."""
-        database, key, sampler = self._database, 0, TreeSampler(self._database)
+        database, key, sampler = self._database, 0, TreeSampler(self._database.execute)
         while instances := database.execute(_NEXT_SIZES, (key,)).fetchall():
             with transaction(database):
                 for key, size in instances:

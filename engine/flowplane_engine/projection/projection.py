@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import groupby, islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core import events as e
@@ -16,7 +16,7 @@ from flowplane_engine.projection.waits import Waits
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from flowplane_engine.storage.records import StoredBatch
 
@@ -33,6 +33,19 @@ _END_MISSING: Final = (
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
         AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = elements.key AND ended_at IS NULL)""",
 )
+# Their appliers know the buffer, or need none of its rows. Before any other event, the buffer is stored.
+_BUFFERED_EVENTS: Final = frozenset(
+    {
+        *(e.InstanceStarted, e.ElementEntered, e.TokenArrived, e.ElementLeft, e.VariablesSet),
+        *(e.JobCreated, e.JobActivated, e.JobReleased, e.WaitEnded),
+        *(e.TimerStarted, e.MessageSubscribed, e.SignalSubscribed, e.ConditionSubscribed, e.RemoteSubscribed),
+        *(e.MessagePublished, e.MessageCorrelated, e.MessageReturned, e.MessageExpired),
+    }
+)
+# An export's journal needs each change, in the log's order. Only the monitors' triggers can do without that.
+_HAS_JOURNAL: Final = """
+SELECT 1 FROM sqlite_temp_master WHERE type = 'trigger' AND name NOT GLOB 'monitors_*'
+    AND tbl_name IN ('instances', 'elements', 'variables')"""
 
 
 class OtherLog(Exception):
@@ -51,6 +64,7 @@ class Projection:
         self._partition = partition
         self._elements = Elements(database, partition)
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
+        self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
         self.position, self.checksum, self._elements.now = stored
@@ -60,10 +74,14 @@ class Projection:
         elements = self._elements
         with transaction(self._database):
             elements.aggregates, elements.is_restoring = Aggregates(), False
-            for batch in batches:
-                elements.now = batch.time
-                self._apply(batch.events)
-                elements.end_batch()
+            if self._database.execute(_HAS_JOURNAL).fetchone():
+                self._store(batches, elements.buffer.store_history)
+            else:
+                for is_buffered, group in groupby(batches, self._is_buffered):
+                    some = list(group)
+                    if is_buffered:
+                        elements.buffer.read_ending(_list_ends(some, elements.order.last_key))
+                    self._store(some, None)
             elements.aggregates.store(self._database)
             self._store_position(position, checksum)
 
@@ -90,7 +108,8 @@ class Projection:
         self._elements.gaps = list_gaps(database, "history")
         while some := _take_some(events):
             with transaction(database):
-                self._apply(some)
+                # The tables may have these rows already, so the next event must change the stored one.
+                self._apply(some, self._elements.buffer.store)
                 keys = {(event.key,) for event in some if not isinstance(event, e.ProcessDeployed)}  # type: ignore[attr-defined] # all have one
                 database.executemany("INSERT OR IGNORE INTO restored VALUES (?)", keys)
             yield
@@ -105,16 +124,35 @@ class Projection:
             database.execute("DROP TABLE restored")
             self._store_position(position, 0)
 
-    def _apply(self, events: Iterable[e.Event]) -> None:
+    def _is_buffered(self, batch: StoredBatch) -> bool:
+        return self._unbuffered.isdisjoint(map(type, batch.events))
+
+    def _store(self, batches: Iterable[StoredBatch], after_each: Callable[[], None] | None) -> None:
+        elements = self._elements
+        for batch in batches:
+            elements.now = batch.time
+            self._apply(batch.events, after_each)
+            elements.end_batch()
+        elements.buffer.store()
+
+    def _apply(self, events: Iterable[e.Event], after_each: Callable[[], None] | None) -> None:
         find_applier = self._appliers.get
         for event in events:
             if (apply := find_applier(type(event))) is not None:
+                if type(event) not in _BUFFERED_EVENTS:
+                    self._elements.buffer.store()
                 apply(event)
+                if after_each is not None:
+                    after_each()
 
     def _store_position(self, position: int, checksum: int) -> None:
         row = self._partition, position, checksum, self._elements.now
         self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
         self.position, self.checksum = position, checksum
+
+
+def _list_ends(batches: list[StoredBatch], last_key: int) -> list[int]:
+    return [it.key for batch in batches for it in batch.events if type(it) is e.ElementLeft and it.key <= last_key]
 
 
 def _take_some(events: Iterator[e.Event]) -> list[e.Event]:

@@ -29,17 +29,16 @@ class Traces:
         if self._remember(event.key, is_sampled(event.traceparent)):
             self._execute("REPLACE INTO traced_instances VALUES (?, ?)", (event.key, event.traceparent))
 
-    def end_span(self, instance: int, key: int, state: str, now: int) -> None:
-        """Queue the span of an element that is about to end. Its compensation ends it again, without a second span."""
+    def end_span(self, instance: int, key: int, parent: int | None, state: str, now: int) -> None:
+        """Queue the span of an element that ends."""
         is_traced = self._is_traced.get(instance)
         if is_traced is None:
             found = self._execute("SELECT 1 FROM traced_instances WHERE instance = ?", (instance,)).fetchone()
             is_traced = self._remember(instance, found is not None)
         if is_traced:
             self._execute(
-                "INSERT OR IGNORE INTO unsent_spans SELECT NULL, instance, key, parent, ?, ?, strftime('%s') * 1000 "
-                "FROM elements WHERE key = ? AND state = 'active'",
-                (state, now, key),
+                "INSERT OR IGNORE INTO unsent_spans VALUES (NULL, ?, ?, ?, ?, ?, strftime('%s') * 1000)",
+                (instance, key, parent, state, now),
             )
 
     def add_failure(self, event: JobFailed, now: int) -> None:

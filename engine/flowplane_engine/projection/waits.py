@@ -8,6 +8,7 @@ from flowplane_engine.core import events as e
 from flowplane_engine.projection.aggregates import Change
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.projection.gaps import list_gaps
+from flowplane_engine.projection.row_buffer import WaitRow
 
 if TYPE_CHECKING:
     import sqlite3
@@ -37,6 +38,7 @@ class Waits:
         self._database = database
         self._execute = database.execute
         self._elements = elements
+        self._buffer = elements.buffer
         self._keys = key_range(partition)
 
     @property
@@ -70,18 +72,25 @@ class Waits:
 
     def _create_job(self, event: e.JobCreated) -> None:
         instance, step = self._elements.locate(event.owner_key)
-        self._execute(
-            "INSERT OR IGNORE INTO waits VALUES (?, 'job', ?, ?, ?, ?, NULL, ?, NULL, 'ready', ?)",
-            (event.key, event.owner_key, instance, step, _cut(event.type), self._elements.now, event.retries),
+        name, now = _cut(event.type), self._elements.now
+        self._buffer.add_wait(
+            WaitRow(event.key, "job", event.owner_key, instance, step, name, now, "ready", event.retries)
         )
 
     def _activate_job(self, event: e.JobActivated) -> None:
         self._set_job_state(event.key, "activated", event.deadline)
-        if not self._elements.is_restoring:
+        if self._elements.is_restoring:
+            return
+        if (job := self._buffer.waits.get(event.key)) is not None:
+            owner, job_type = job.owner, job.name
+        else:
             owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
+        if (element := self._buffer.elements.get(owner)) is not None:
+            element.worker, element.attempts = event.worker, element.attempts + 1
+        else:
             query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
             self._execute(query, (event.worker, owner))
-            self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
+        self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
 
     def _release_job(self, event: e.JobReleased) -> None:
         self._set_job_state(event.key, "ready", 0)
@@ -97,6 +106,9 @@ class Waits:
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
 
     def _set_job_state(self, key: int, state: str, due: int) -> None:
+        if (job := self._buffer.waits.get(key)) is not None:
+            job.since, job.state, job.due = job.since if job.state == state else self._elements.now, state, due or None
+            return
         self._execute(
             "UPDATE waits SET since = CASE state WHEN ?1 THEN since ELSE ?2 END, state = ?1, due = ?3 WHERE key = ?4",
             (state, self._elements.now, due or None, key),
@@ -118,10 +130,9 @@ class Waits:
     ) -> None:
         instance, owner_step = self._elements.locate(event.owner_key)
         step = self._elements.definitions.find_step(owner_step).first_step + event.element
-        self._execute(
-            "INSERT OR IGNORE INTO waits VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL)",
-            (event.key, kind, event.owner_key, instance, step, _cut(name), correlation_key, self._elements.now, due),
-        )
+        row = WaitRow(event.key, kind, event.owner_key, instance, step, _cut(name), self._elements.now)
+        row.due, row.correlation_key = due, correlation_key
+        self._buffer.add_wait(row)
 
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
         self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
@@ -156,6 +167,8 @@ class Waits:
         elements.aggregates.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
 
     def _end_wait(self, event: e.WaitEnded) -> None:
+        if self._buffer.waits.pop(event.key, None) is not None or event.key in self._buffer.ending_waits:
+            return
         if self._execute("DELETE FROM waits WHERE key = ?", (event.key,)).rowcount:
             return
         # Postponed steps are not stored.
