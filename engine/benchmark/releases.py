@@ -20,6 +20,7 @@ from benchmark.figures import Figure, table
 from benchmark.measuring import PAIRS, compare_cpu, start_instances, workers
 from benchmark.models import ORDER, model
 from benchmark.running_node import RunningNode
+from benchmark.view.beside_release import compare_views
 
 CALLERS = 64
 # Each round ends with a wait for the monitor, which would hide a difference between short rounds.
@@ -114,7 +115,9 @@ def main() -> None:
             RunningNode([options.program], Path(folder, "node")) as node,
             RunningNode([options.baseline], Path(folder, "baseline")) as baseline,
         ):
-            figures = [compare_intake(node, baseline, options.events), compare_orders(node, baseline, options.seconds)]
+            # First, while the views have no monitor.
+            figures = compare_views(node, baseline)
+            figures += [compare_intake(node, baseline, options.events), compare_orders(node, baseline, options.seconds)]
         figures.append(measure_backup(options.program, Path(folder), options.events))
     print(table(figures))
 
