@@ -9,6 +9,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4 as CONTENT_TYPE
 from prometheus_client.registry import Collector
 
+from flowplane_engine.app.start_throttle import find_deciding_lag
 from flowplane_engine.core.instances import Incident
 from flowplane_engine.core.listings import count_waits
 
@@ -69,6 +70,11 @@ class _NodeCollector(Collector):
                 "pending_requests",
                 "Requests between partitions that have not arrived yet",
                 self._node.relay.count_pending() if self._node.relay else 0,
+            ),
+            (
+                "view_lag_ratio",
+                "The view's lag as a share of the log that is kept for it; above 0.5, starts slow down",
+                find_deciding_lag(self._node),
             ),
             *((name, text, self._status[name]) for name, text in GAUGES.items()),
         ]

@@ -11,6 +11,7 @@ from flowplane_engine.app.backup_source import BackupSource
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
+from flowplane_engine.app.start_throttle import StartThrottle
 from flowplane_engine.app.status import NodeStatus
 from flowplane_engine.app.view_child import Services
 from flowplane_engine.app.view_host import ViewHost
@@ -73,7 +74,7 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
     node = _make_node(settings, folder, versions, log_server)
     documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
-    verifier, handlers = _make_verifier(settings), node_handlers(node)
+    verifier, handlers = _make_verifier(settings), StartThrottle(node).wrap(node_handlers(node))
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
     commands = Purges(node, events, documents, handlers, RestService(handlers, node).route).route

@@ -74,6 +74,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     tracing: Tracing | None = None
     shortage: str = ""
     view: ViewReport | None = None
+    view_lag: float | None = None
     holes: dict[int, int] = {}
     load: float = 0.0
     served_jobs: frozenset[int] = frozenset()

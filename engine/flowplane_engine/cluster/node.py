@@ -117,7 +117,7 @@ class ClusterNode(Node):
     def members(self) -> list[Member]:
         """See `Node`."""
         nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
-        return [Member(node.node_id, node.host, node.port, node.version, node.shortage, node.load) for node in nodes]
+        return [Member(it.node_id, it.host, it.port, it.version, it.shortage, it.load, it.view_lag) for it in nodes]
 
     @property
     def routes(self) -> Routes:
@@ -264,6 +264,7 @@ class ClusterNode(Node):
             tracing=self.tracing.current,
             shortage=self.capacity.shortage or "",
             view=self.view_report,
+            view_lag=self.view_lag.measure(),
             holes=self._server.holes if self._server else {},
             load=self._load,
             served_jobs=self._served_jobs,

@@ -17,6 +17,7 @@ from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.ready_jobs import ReadyJobs
 from flowplane_engine.node.relay import Relay
 from flowplane_engine.node.tracing import TracingSwitch
+from flowplane_engine.node.view_lag import ViewLag
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
@@ -45,6 +46,7 @@ class Member:
     version: str = __version__
     shortage: str = ""
     load: float = 0.0
+    view_lag: float | None = None
 
 
 class Node(ABC):
@@ -71,6 +73,7 @@ class Node(ABC):
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
         self.view_report: ViewReport | None = None
+        self.view_lag = ViewLag(replicas, capacity.disk)
         self._folder = folder
         self._was_ready = False
         self._is_stopping = False
@@ -112,7 +115,8 @@ class Node(ABC):
     @property
     def members(self) -> list[Member]:
         """The running nodes, by id."""
-        return [Member(self.layout.node_id, *self.address, shortage=self.capacity.shortage or "")]
+        shortage = self.capacity.shortage or ""
+        return [Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=self.view_lag.measure())]
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.background import BackgroundWork
+from flowplane_engine.node.view_lag import measure_lag
 from flowplane_engine.support.children import python_command
 from flowplane_engine.support.redaction import describe_failure
 
@@ -27,8 +28,6 @@ logger = logging.getLogger(__name__)
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
 # How much log may wait for the archive. Each partition has an equal share. Beyond this, the archive gets a gap.
 MAX_UNARCHIVED_BYTES: Final = 512 * 1024 * 1024
-# The same for the view, which then continues from a snapshot.
-MAX_UNVIEWED_BYTES: Final = 128 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
 _LOW_DISK_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
@@ -78,8 +77,9 @@ class Snapshotting:
     def unneeded_position(self) -> int:
         """The position up to which this node, its view and the archive do not need the log. Serving comes first."""
         covered = self._snapshots.covered_position
-        if self.viewed_position is not None and self._has_room_for(MAX_UNVIEWED_BYTES):
-            covered = min(covered, self.viewed_position)
+        viewed, is_short = self.viewed_position, self._disk.is_low or self.is_peer_short_of_disk
+        if viewed is not None and not is_short and measure_lag(self._log, viewed, self._disk) <= 1:
+            covered = min(covered, viewed)
         waits = self.waits_for_archive and self._has_room_for(MAX_UNARCHIVED_BYTES)
         if covered > self.archived_position and not waits:
             return covered

@@ -26,7 +26,7 @@ def find_own_lag(follower: Follower) -> list[Stall]:
         return []
     elif progress.is_current:
         summary = f"The view is {describe_duration(progress.now - since)} behind"
-        explanation = "The engine writes its log faster than the view reads it. The engine is not affected."
+        explanation = "The engine writes its log faster than the view reads it. If that goes on, starts slow down."
         advice = "If a process is running away, pause it or cancel its instances. Otherwise give the cluster more CPU."
         if stopped := sorted(set(progress.stopped.values()))[:_NAMED]:
             explanation += f" It has stopped instances at a limit, of: {', '.join(f'“{it[:100]}”' for it in stopped)}."

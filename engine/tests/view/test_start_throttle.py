@@ -1,0 +1,116 @@
+"""While the view lags, starts slow down, so that the history gets no gap."""
+
+import asyncio
+from collections import defaultdict
+from types import SimpleNamespace
+
+import pytest
+from flowplane_engine.app import start_throttle
+from flowplane_engine.app.start_throttle import StartThrottle, find_deciding_lag
+from flowplane_engine.contract.roles import Fitness, ViewReport
+from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.log.stream import Log
+from flowplane_engine.node import view_lag
+from flowplane_engine.node.errors import Overloaded
+from flowplane_engine.node.node import Member
+from flowplane_engine.storage.disk import DataDisk
+from tests.bpmn import build as b
+from tests.cluster.client import wait_until
+from tests.node.process import ROOT, NodeProcess
+from tests.node.small_disk import mounted
+from tests.rest.client import assert_refused
+from tests.view.client import ViewClient, find_view
+
+ACTIVE = ViewReport(is_active=True, fitness=Fitness.BEHIND)
+CURRENT, BEHIND = ViewReport(fitness=Fitness.CURRENT), ViewReport(fitness=Fitness.BEHIND)
+
+
+def knowing(*views):
+    """Return what node 0 knows, from each view's report and lag."""
+    return SimpleNamespace(
+        layout=SimpleNamespace(node_id=0),
+        members=[Member(number, "", 0, view_lag=lag) for number, (_, lag) in enumerate(views)],
+        view_report=views[0][0],
+        list_peer_views=lambda: {number: report for number, (report, _) in enumerate(views) if number},
+    )
+
+
+@pytest.mark.parametrize(
+    ("views", "lag"),
+    [
+        ([(ACTIVE, 0.8), (CURRENT, 0.1)], 0.1),
+        ([(BEHIND, 0.8), (ACTIVE, 0.1)], 0.1),
+        ([(None, None), (ACTIVE, 0.8), (BEHIND, 0.3)], 0.8),
+        ([(ACTIVE, None), (BEHIND, 0.8), (BEHIND, 0.6)], 0.6),
+        ([(ACTIVE, None), (None, None)], 0),
+    ],
+)
+def test_one_view_that_keeps_the_history_is_enough(views, lag):
+    assert find_deciding_lag(knowing(*views)) == lag
+
+
+@pytest.mark.parametrize(
+    ("lag", "size", "accepted", "longest"),
+    [(0.5, 0, 600, 0), (0.6, 0, 500, 1), (0.6, 2**20, 16, 0.03), (0.85, 0, 8, 4.43), (0.9, 0, 0, 0)],
+)
+def test_concurrent_starts_wait_in_a_bounded_queue(monkeypatch, lag, size, accepted, longest):
+    waits, request = [0], gateway.CreateProcessInstanceRequest(variables="x" * size)
+    monkeypatch.setattr(start_throttle, "time", SimpleNamespace(monotonic=lambda: 1))
+    monkeypatch.setattr(start_throttle, "asyncio", SimpleNamespace(sleep=lambda it: asyncio.sleep(0, waits.append(it))))
+    handlers = StartThrottle(knowing((ACTIVE, lag))).wrap(defaultdict(lambda: lambda _: asyncio.sleep(0)))
+
+    async def start_many():
+        starts = (handlers["CreateProcessInstance"](request) for _ in range(600))
+        return await asyncio.gather(*starts, return_exceptions=True)
+
+    results = asyncio.run(start_many())
+    assert results[:accepted] == [None] * accepted
+    assert all(isinstance(it, Overloaded) for it in results[accepted:])
+    assert max(waits) == pytest.approx(longest, abs=0.01)
+
+
+def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):
+    now, log, view = 0, Log(None, 1, 1000), SimpleNamespace(viewed_position=0)
+    log.size = view_lag.MAX_UNVIEWED_BYTES
+    monkeypatch.setattr(view_lag, "time", SimpleNamespace(monotonic=lambda: now))
+    lag = view_lag.ViewLag({1: SimpleNamespace(log=log, snapshotting=view)}, DataDisk(tmp_path))
+    for position, counts in [(5, True), (6, True), (6, False), (0, False), (6, False), (7, True)]:
+        now, view.viewed_position = now + view_lag.PATIENCE_SECONDS, position
+        assert (lag.measure() is not None) == counts
+
+    log.first_position = 9
+    assert lag.measure() is None
+
+
+@pytest.mark.faults
+def test_only_starts_give_way_to_a_lagging_view_which_then_has_every_instance(tmp_path):
+    models = (
+        b.process(b.start(), b.service_task("pay"), b.catch("sent", b.message("sent", '="1"')), process_id="order"),
+        b.process(b.start(event=b.message("begin")), process_id="by-message"),
+        b.process(b.start(event=b.signal("begin")), process_id="by-signal"),
+        b.process(b.start()),
+    )
+    large = {"processDefinitionId": "process", "variables": {"text": "x" * 900_000}}
+    with mounted(tmp_path, 192) as disk:
+        options, wrapper = ("--view", "yes", "--disk-reserve", "16"), [*disk.enter, "env", "-C", ROOT]
+        with NodeProcess(disk.path / "data", *options, wrapper=wrapper) as node, ViewClient(node.port) as client:
+            client.deploy(*((f"{number}.bpmn", it) for number, it in enumerate(models)))
+            client.start("order")
+            wait_until(lambda: node.status()["view"] == "current")
+            (view := find_view(node)).suspend()
+            for _ in range(100):
+                if not (response := client.send("POST", "process-instances", **large)).is_success:
+                    break
+
+            assert_refused(response, 503, "view is far behind")
+            assert_refused(client.send("POST", "messages/publication", name="begin"), 503, "view is far behind")
+            assert_refused(client.send("POST", "messages/correlation", name="begin"), 503, "view is far behind")
+            assert_refused(client.send("POST", "signals/broadcast", signalName="begin"), 503, "view is far behind")
+            assert "flowplane_engine_view_lag_ratio 0.9" in str(node.request("/metrics")[1])
+            client.post(f"jobs/{client.take_jobs('pay')[0]['jobKey']}/completion")
+            client.post("messages/publication", name="sent", correlationKey="1")
+            client.post("signals/broadcast", signalName="other")
+
+            view.resume()
+            wait_until(lambda: client.send("POST", "process-instances", **large).is_success)
+            assert client.ask("instances", state="completed")["total"] == node.instances_started()
