@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from tests.node.process import UnixConnection
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from benchmark.running_node import RunningNode
 
-PAIRS = 4
+PAIRS = 3
 CALLERS = 64
 ROUND_SECONDS = 4
 LONG_ORDERS = 2500
@@ -32,6 +32,9 @@ def compare_views(node: RunningNode, baseline: RunningNode) -> list[Figure]:
         target.deploy(model("order", ORDER))
         _wait_for_rest(target, 0)
     with workers(node, ORDER, streams=True), workers(baseline, ORDER, streams=True):
+        # A warm-up, which does not count.
+        _run_short(node)
+        _run_short(baseline)
         short = _compare(node, baseline, _run_short, "an order", f"{CALLERS} callers")
     return [short, _compare(node, baseline, _run_long, "a long order", "the view stores each job before it is taken")]
 
@@ -69,17 +72,13 @@ def _wait_for_rest(node: RunningNode, after: int) -> int:
     position = after
     while True:
         time.sleep(_POLL_SECONDS)
-        status = _ask(node, "/status")
+        status = node.read_status()
         if status["position"] == position > after and status["view"] == "current" and not status["unviewed_records"]:
             return position
         position = status["position"]
 
 
 def _count_started(node: RunningNode) -> int:
-    return sum(int(count) for _, count in _ask(node, "/usage")["instances_started"])
-
-
-def _ask(node: RunningNode, path: str) -> Any:
     with closing(UnixConnection(node.folder / "data" / "management.sock")) as connection:
-        connection.request("GET", path)
-        return json.load(connection.getresponse())
+        connection.request("GET", "/usage")
+        return sum(int(count) for _, count in json.load(connection.getresponse())["instances_started"])
