@@ -236,6 +236,8 @@ class Elements:
 
 def store_value(value: msgspec.Raw) -> str:
     """Return a variable's JSON as it is stored. Clients escape strings in different ways, and a search needs one."""
+    if len(value) <= MAX_VALUE_BYTES and "\\" not in (text := str(value, "utf-8", "ignore")):
+        return text
     content = bytes(memoryview(value)[:MAX_VALUE_BYTES])
     if content.startswith(b'"') and b"\\" in content:
         with suppress(msgspec.DecodeError):

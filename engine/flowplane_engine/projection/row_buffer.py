@@ -15,7 +15,7 @@ from msgspec.structs import astuple
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Collection, Sequence
+    from collections.abc import Sequence
 
 # Each count needs its own prepared statement.
 _ROWS_AT_ONCE: Final = (64, 8, 1)
@@ -75,7 +75,7 @@ _ADD_INSTANCES: Final = _INSERT.format("instances", ", ".join(InstanceRow.__stru
 _ADD_ELEMENTS: Final = _INSERT.format("elements", ", ".join(ElementRow.__struct_fields__))
 _ADD_WAITS: Final = _INSERT.format("waits", ", ".join(WaitRow.__struct_fields__))
 _READ_ENDING: Final = """
-SELECT e.key, e.instance, e.parent, e.step, e.waiting_since, w.key
+SELECT e.key, e.instance, e.parent, e.step, e.waiting_since, w.key, w.name
 FROM json_each(?) j CROSS JOIN elements e ON e.key = j.value LEFT JOIN waits w ON w.owner = e.key
 WHERE e.state = 'active' AND e.waiting_since IS NOT NULL"""
 # These rows exist. An upsert changes many of them without the temporary tables of `UPDATE FROM`.
@@ -111,7 +111,7 @@ class RowBuffer:
     Attributes:
         instances, waits: new rows.
         elements: new rows, and those of `read_ending`. None has an incident, or a wait that would stay in the table.
-        ending_waits: the keys of stored waits that will be deleted.
+        ending_waits: owner and name of each stored wait that will be deleted.
         instance_ends: key, state and time for each stored instance that has ended.
     """
 
@@ -120,7 +120,7 @@ class RowBuffer:
         self.elements: dict[int, ElementRow] = {}
         self.waits: dict[int, WaitRow] = {}
         self.variables: list[tuple[int | None, int, str, int, int, str]] = []
-        self.ending_waits: set[int] = set()
+        self.ending_waits: dict[int, tuple[int, str]] = {}
         self.instance_ends: list[tuple[int, str, int]] = []
         self._ending: set[int] = set()
         self._waits_by_owner: dict[int, list[int]] = {}
@@ -129,11 +129,11 @@ class RowBuffer:
 
     def read_ending(self, keys: list[int]) -> None:
         """Read stored elements that will end before the next `store`. Their flows and attempts count from zero."""
-        for key, instance, parent, step, since, wait in self._execute(_READ_ENDING, (_to_json(keys),)):
+        for key, instance, parent, step, since, wait, name in self._execute(_READ_ENDING, (_to_json(keys),)):
             self.elements[key] = ElementRow(key, instance, parent, step, 0, since, 0)
             self._ending.add(key)
             if wait is not None:
-                self.ending_waits.add(wait)
+                self.ending_waits[wait] = key, name
 
     def add_wait(self, row: WaitRow) -> None:
         """Add a job, a timer or a subscription."""
@@ -172,7 +172,7 @@ class RowBuffer:
         """Bring the tables up to date."""
         self.store_history()
         if self.ending_waits:
-            self._execute(_DELETE_WAITS, (_to_json(self.ending_waits),))
+            self._execute(_DELETE_WAITS, (_to_json(list(self.ending_waits)),))
             self.ending_waits.clear()
         if self.waits:
             self._write(_ADD_WAITS, list(map(astuple, self.waits.values())))
@@ -191,7 +191,7 @@ class RowBuffer:
                 start += count
 
 
-def _to_json(keys: Collection[int]) -> str:
+def _to_json(keys: list[int]) -> str:
     return msgspec.json.encode(keys).decode()
 
 

@@ -83,6 +83,8 @@ class Waits:
             return
         if (job := self._buffer.waits.get(event.key)) is not None:
             owner, job_type = job.owner, job.name
+        elif event.key in self._buffer.ending_waits:
+            owner, job_type = self._buffer.ending_waits[event.key]
         else:
             owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
         if (element := self._buffer.elements.get(owner)) is not None:
@@ -106,6 +108,8 @@ class Waits:
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
 
     def _set_job_state(self, key: int, state: str, due: int) -> None:
+        if key in self._buffer.ending_waits:
+            return
         if (job := self._buffer.waits.get(key)) is not None:
             job.since, job.state, job.due = job.since if job.state == state else self._elements.now, state, due or None
             return
