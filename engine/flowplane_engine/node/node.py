@@ -73,7 +73,9 @@ class Node(ABC):
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
         self.view_report: ViewReport | None = None
-        self.view_lag = ViewLag(replicas, capacity.disk)
+        self.view_lag = ViewLag(
+            lambda: [(it.log, it.snapshotting.viewed_position) for it in self.replicas.values()], capacity.disk
+        )
         self._folder = folder
         self._was_ready = False
         self._is_stopping = False

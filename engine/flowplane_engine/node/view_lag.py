@@ -6,10 +6,9 @@ import time
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable
 
     from flowplane_engine.log.stream import Log
-    from flowplane_engine.node.replica import Replica
     from flowplane_engine.storage.disk import DataDisk
 
 # For all partitions together. A single node copies its log at each start, which takes time and as much disk again.
@@ -32,8 +31,9 @@ def measure_lag(log: Log, viewed_position: int, disk: DataDisk) -> float:
 class ViewLag:
     """The lag of this node's view."""
 
-    def __init__(self, replicas: Mapping[int, Replica], disk: DataDisk) -> None:
-        self._replicas = replicas
+    def __init__(self, list_positions: Callable[[], list[tuple[Log, int | None]]], disk: DataDisk) -> None:
+        """`list_positions` returns each log with the last record that the view has stored."""
+        self._list_positions = list_positions
         self._disk = disk
         self._furthest = 0
         self._advanced_at = time.monotonic()
@@ -41,11 +41,10 @@ class ViewLag:
     def measure(self) -> float | None:
         """Return the largest lag, or None if waiting saves no history: the view is off, stuck, or lacks records."""
         lag, total, now = 0.0, 0, time.monotonic()
-        for replica in self._replicas.values():
-            position = replica.snapshotting.viewed_position
-            if position is None or position < replica.log.first_position - 1:
+        for log, position in self._list_positions():
+            if position is None or position < log.first_position - 1:
                 return None
-            lag, total = max(lag, measure_lag(replica.log, position, self._disk)), total + position
+            lag, total = max(lag, measure_lag(log, position, self._disk)), total + position
         # A view that fails and reads the same records again does not advance.
         if lag <= HARMLESS_LAG or total > self._furthest:
             self._furthest, self._advanced_at = total, now

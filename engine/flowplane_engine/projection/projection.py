@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import groupby, islice
+from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core import events as e
@@ -152,7 +152,8 @@ class Projection:
 
 
 def _list_ends(batches: list[StoredBatch], last_key: int) -> list[int]:
-    return [it.key for batch in batches for it in batch.events if type(it) is e.ElementLeft and it.key <= last_key]
+    events: Iterable[e.Event] = chain.from_iterable(batch.events for batch in batches)
+    return [it.key for it in events if type(it) is e.ElementLeft and it.key <= last_key]
 
 
 def _take_some(events: Iterator[e.Event]) -> list[e.Event]:

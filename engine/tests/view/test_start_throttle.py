@@ -70,12 +70,12 @@ def test_concurrent_starts_wait_in_a_bounded_queue(monkeypatch, lag, size, accep
 
 
 def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):
-    now, log, view = 0, Log(None, 1, 1000), SimpleNamespace(viewed_position=0)
+    now, log, viewed = 0, Log(None, 1, 1000), 0
     log.size = view_lag.MAX_UNVIEWED_BYTES
     monkeypatch.setattr(view_lag, "time", SimpleNamespace(monotonic=lambda: now))
-    lag = view_lag.ViewLag({1: SimpleNamespace(log=log, snapshotting=view)}, DataDisk(tmp_path))
+    lag = view_lag.ViewLag(lambda: [(log, viewed)], DataDisk(tmp_path))
     for position, counts in [(5, True), (6, True), (6, False), (0, False), (6, False), (7, True)]:
-        now, view.viewed_position = now + view_lag.PATIENCE_SECONDS, position
+        now, viewed = now + view_lag.PATIENCE_SECONDS, position
         assert (lag.measure() is not None) == counts
 
     log.first_position = 9
