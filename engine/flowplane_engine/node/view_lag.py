@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -44,7 +45,10 @@ class ViewLag:
         for log, position in self._list_positions():
             if position is None or position < log.first_position - 1:
                 return None
-            lag, total = max(lag, measure_lag(log, position, self._disk)), total + position
+            # A node keeps serving after its folder was deleted.
+            with suppress(OSError):
+                lag = max(lag, measure_lag(log, position, self._disk))
+            total += position
         # A view that fails and reads the same records again does not advance.
         if lag <= HARMLESS_LAG or total > self._furthest:
             self._furthest, self._advanced_at = total, now

@@ -78,6 +78,8 @@ def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):
         now, viewed = now + view_lag.PATIENCE_SECONDS, position
         assert (lag.measure() is not None) == counts
 
+    tmp_path.rmdir()
+    assert lag.measure() == 0
     log.first_position = 9
     assert lag.measure() is None
 
