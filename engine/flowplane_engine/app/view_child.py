@@ -53,7 +53,7 @@ class Services(NamedTuple):
 
 
 class ViewChild:
-    """No command ever waits for the view.
+    """Only starts ever wait for the view (`app.start_throttle`).
 
     Attributes:
         stored: its last report.
