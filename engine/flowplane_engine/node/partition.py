@@ -23,6 +23,7 @@ from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
+from flowplane_engine.node.group_commit import GroupCommit
 from flowplane_engine.node.jobs import JobActivation, JobDispatcher
 from flowplane_engine.support.redaction import describe_failure
 
@@ -157,6 +158,7 @@ class Partition:
         self._unavailable_reason = "The node is starting. Try again soon."
         self._failure: MemoryInvalid | None = None
         self._wake = asyncio.Event()
+        self._group = GroupCommit()
         self._callers: list[asyncio.Future[None]] = []
         self._open_bytes = 0
         self._is_writing = False
@@ -206,6 +208,7 @@ class Partition:
         self._admit(command, size)
         result = self.execute(command, *args, **kwargs)
         self._open_bytes += size
+        self._group.note_command()
         self._capacity.note_growth(size)
         self.request_commit()
         return result
@@ -354,6 +357,8 @@ class Partition:
                     raise self._failure
                 if not self._is_stopping:
                     self._set_timer()
+                    if self._is_replicated:
+                        await self._group.wait()
                 elif engine.events or self._callers:
                     self._wake.set()
                 else:
@@ -406,6 +411,7 @@ class Partition:
         )
         self._callers = []
         self._open_bytes = 0
+        self._group.note_closed()
         return batch
 
     def _respond(self, batch: Batch) -> None:
