@@ -99,7 +99,7 @@ def measure_idle(*clusters: list[RunningNode]) -> list[CpuTimes]:
 
 
 async def interleave(contenders: Sequence[Round], seconds: float, rounds: int = ROUNDS) -> list[Cost]:
-    """Let the contenders take turns, because machine speed drifts."""
+    """Alternate the rounds of the contenders, because machine speed drifts."""
     costs = [Cost() for _ in contenders]
     for run_round in contenders:
         await run_round(Cost(), WARM_UP_SECONDS)
