@@ -79,7 +79,7 @@ CHANNELS = (
     ChannelEntry("next", "Next", default_release=CURRENT_RELEASE, releases=(CURRENT_RELEASE,)),
 )
 
-# A node keeps its state in memory, so memory decides how many instances can wait (docs/admin/performance.md).
+# The disk decides how many instances can wait (docs/admin/performance.md).
 # `heap_mib` has no effect. Two sizes keep theirs, because their running nodes' digests contain it.
 SIZES = (
     SizeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),

@@ -28,7 +28,7 @@ def merge(document: bytes, patch: bytes) -> bytes:
     """Return the document with the patch's variables added or replaced."""
     if document == NO_VARIABLES:
         return patch
-    return join({**split(document), **split(patch)})
+    return join(split(document) | split(patch))
 
 
 def measure_growth(fields: Mapping[str, msgspec.Raw], patch: Mapping[str, msgspec.Raw]) -> int:

@@ -137,8 +137,7 @@ class Engine:
 
     def apply_all(self, events: Iterable[Event]) -> None:
         """Apply events from the log."""
-        for event in events:
-            self.state.apply(event)
+        self.state.apply_all(events)
 
     def list_tables(self) -> Tables:
         """Return the state, to be written in pieces."""

@@ -67,7 +67,7 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
         state.restore_message(row_mapping.build_message(row))
         make_room(_ROW_BYTES + len(row.variables))
     for remote in rows.unpack(tables.remote_subscriptions, rows.REMOTE_SUBSCRIPTIONS):
-        state.apply(RemoteSubscribed(remote))
+        state.apply_all([RemoteSubscribed(remote)])
         make_room(_ROW_BYTES)
     return state
 
@@ -77,7 +77,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
     state.signals.extend(tables.signals)
-    state.apply(ControlsChanged(tables.controls))
+    state.apply_all([ControlsChanged(tables.controls)])
     for resource in tables.resources:
         state.resources.add(resource)
     for other in tables.other_partitions:

@@ -1,4 +1,4 @@
-"""The state of a partition. Only events change it, and `apply` decides nothing: it stores what an event says.
+"""The state of a partition. Only events change it, and `apply_all` decides nothing: it stores what an event says.
 
 Everything that is active is an element instance in one tree, whose roots are process instances. What an instance waits
 for is attached to it: jobs, timers, subscriptions, incidents. The other tables are indexes, made from these.
@@ -81,11 +81,13 @@ class State(WaitTables):
         self.locked_keys: dict[tuple[str, str], int] = {}
         self.appliers = self._find_appliers()
 
-    def apply(self, event: e.Event) -> None:
-        """Apply an event from the log."""
-        if self.pages.totals.pages:
-            self.pages.load(getattr(event, _TARGETS[type(event)], 0))
-        self.appliers[type(event)](event)
+    def apply_all(self, events: Iterable[e.Event]) -> None:
+        """Apply events from the log."""
+        appliers, is_paged, instances, waits = self.appliers, self.pages.totals.pages, self.instances, self.waits
+        for event in events:
+            if is_paged and (key := getattr(event, _TARGETS[type(event)], 0)) not in instances and key not in waits:
+                self.pages.load(key)
+            appliers[type(event)](event)
 
     def next_key(self) -> int:
         """Return the key for the next event that needs one."""

@@ -78,23 +78,28 @@ class WaitTables:
         """Attach the newest wait to its owner."""
         self.last_key = wait.key
         self.waits[wait.key] = wait
-        wait.owner.waits += (wait,)
-        wait.owner.root.tree_size += wait.size
-        if isinstance(wait, Incident) and wait.stops_tree:
+        owner = wait.owner
+        owner.waits += (wait,)
+        (owner.top or owner).tree_size += wait.size
+        if type(wait) is Incident and wait.stops_tree:
             self.stopped.add(wait.wait_key)
             self._update_holds(wait.owner.walk())
 
     def _end_wait(self, event: e.WaitEnded) -> None:
         wait = self.waits.pop(event.key)
-        wait.owner.waits = tuple(other for other in wait.owner.waits if other is not wait)
+        waits = wait.owner.waits
+        wait.owner.waits = () if len(waits) == 1 else tuple(other for other in waits if other is not wait)
         self._remove_from_index(wait)
 
     def _remove_from_index(self, wait: Wait) -> None:
         wait.owner.root.tree_size -= wait.size
-        match wait:
-            case Job():
+        # Most waits are jobs, and matching a class is slow.
+        if type(wait) is Job:
+            if not wait.is_active:
                 self._hide_job(wait)
-                self.user_tasks.pop(wait.key, None)
+            self.user_tasks.pop(wait.key, None)
+            return
+        match wait:
             case Incident(stops_tree=True):
                 self.stopped.discard(wait.wait_key)
                 self._update_holds(wait.owner.walk())
@@ -154,7 +159,7 @@ class WaitTables:
     def _offer_job(self, job: Job) -> None:
         # A snapshot has no ranks, and its jobs get their keys instead.
         job.rank = self.last_rank = job.key if job.key > self.last_rank else self.last_rank + 1
-        if not self.is_held(job.owner):
+        if not ((self.paused or self.stopped) and self.is_held(job.owner)):
             self._find_queue(job.type)[job.key] = job
 
     def _offer_again(self, job: Job) -> None:

@@ -57,8 +57,7 @@ class JobCalls:
         check_worker(request.type, request.worker, request.timeout, request.tenantIds)
         async with aclosing(self._partition.jobs.stream(read_request(request, PUSHED_JOBS))) as jobs:
             async for job in jobs:
-                with self._releasing_unsent([job]):
-                    yield job
+                yield job
 
     async def complete(self, request: gateway.CompleteJobRequest) -> gateway.CompleteJobResponse:
         """Complete a job with the worker's result."""

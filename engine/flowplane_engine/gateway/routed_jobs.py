@@ -69,8 +69,7 @@ class RoutedJobCalls:
         pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state) if node.layout.is_cluster else None
         async with aclosing(node.ready_jobs.waiters.stream(Waiter(wanted, watch, pace))) as jobs:
             async for job in jobs:
-                with self._releasing_unsent([job]):
-                    yield job
+                yield job
 
     async def _fetch(self, request: gateway.ActivateJobsRequest, partition: int, limit: int) -> list[HandedJob]:
         return [

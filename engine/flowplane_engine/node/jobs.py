@@ -179,7 +179,7 @@ class JobDispatcher:
 
     def _release(self, job: HandedJob) -> None:
         # After its deadline another worker may have it. A command that fails leaves it to the deadline as well.
-        if job.deadline > self._host.engine.state.now:
+        if job.deadline > self._host.read_ms():
             with suppress(CommandRejected, CommandFailed, Unavailable):
                 self._host.execute(self._host.engine.release_job, job.key)
             self._host.request_commit()

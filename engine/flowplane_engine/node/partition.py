@@ -204,7 +204,10 @@ class Partition:
 
     def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command like `submit`, but return immediately. The caller continues with `wait_for_end`."""
-        size = sum(len(value) for value in (*args, *kwargs.values()) if type(value) is bytes)
+        size = 0
+        for value in (*args, *kwargs.values()) if kwargs else args:
+            if type(value) is bytes:
+                size += len(value)
         self._admit(command, size)
         result = self.execute(command, *args, **kwargs)
         self._open_bytes += size

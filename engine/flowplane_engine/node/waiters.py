@@ -156,17 +156,18 @@ class Waiters:
             self._close(waiter)
 
     async def stream(self, waiter: Waiter) -> AsyncGenerator[Any]:
-        """Yield jobs as they appear, until the iterator is closed. Jobs not yielded by then are released."""
+        """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
         assert waiter.watch is not None
         waiter.watch.on_room = partial(self._offer, waiter.request.type)
         try:
             self.add(waiter)
             while True:
                 while waiter.arrived:
-                    waiter.forget(job := waiter.arrived.popleft())
-                    if not waiter.arrived:
+                    waiter.forget(job := waiter.arrived[0])
+                    if len(waiter.arrived) == 1:
                         waiter.watch.on_room()
                     yield job.description
+                    waiter.arrived.popleft()
                 if waiter.error is not None:
                     raise waiter.error
                 await waiter.has_news.wait()
