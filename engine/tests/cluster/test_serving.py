@@ -156,6 +156,8 @@ def test_polls_and_streams_wait_on_one_node_for_the_jobs_of_all_partitions(clust
     cluster.wait_until(lambda: b"flowplane_engine_waiting_workers 0.0" in cluster.nodes[1].request("/metrics")[1])
 
 
+# The fast worker must ask within two seconds, so this needs an idle machine.
+@pytest.mark.chaos
 def test_a_slow_worker_on_the_leader_leaves_most_jobs_to_a_fast_one_elsewhere(cluster):
     cluster.deploy(
         process(
