@@ -213,7 +213,7 @@ class EventCatcher:
         if excess := find_excess(instance.variables, len(subscriptions or ())):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
         starts = sum(map(_is_start, self._list_everywhere(name)))
-        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts))
+        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts), instance.root.key)
 
     def _list_everywhere(self, name: str) -> list[SignalSubscription]:
         states = self._state, *self._tokens.budgets.room.list_others()
@@ -230,10 +230,12 @@ class EventCatcher:
                 return None
         return [it for _, it in sorted(state.signal_subscriptions.get(name, {}).items())]
 
-    def _send_signal(self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal) -> None:
+    def _send_signal(
+        self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal, thrower: int = 0
+    ) -> None:
         self._tokens.written_bytes += len(signal.variables) if self._state.outboxes else 0
         self._tokens.send(ALL_OTHERS, signal)
-        self._deliver_signal(subscriptions, signal)
+        self._deliver_signal(subscriptions, signal, thrower)
 
     def take_signal(self, signal: DeliverSignal) -> None:
         """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
@@ -258,6 +260,7 @@ class EventCatcher:
         waiting = state.signal_subscriptions.get(owed.signal.name, {})
         keys = sorted(key for key, it in waiting.items() if owed.after < key <= end and not _is_start(it))[:limit]
         self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else end, until))
+        keys = [it for it in keys if it <= owed.last_key or owed.thrower != waiting[it].owner.root.key <= owed.last_key]
         # Start events come first, because a deployment gives them new keys.
         return [*(() if owed.after else filter(_is_start, waiting.values())), *(waiting[key] for key in keys)]
 
@@ -267,10 +270,13 @@ class EventCatcher:
         self._tokens.chains.receive(signal)
         self._deliver_signal(self.take_receivers(), signal)
 
-    def _deliver_signal(self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal) -> None:
+    def _deliver_signal(
+        self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal, thrower: int = 0
+    ) -> None:
         if subscriptions is None:
+            last_key = self._state.last_key
             require_format(self._tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
-            self._tokens.emit(SignalPostponed(signal, 0, 0 if self._state.signals else self._state.last_key))
+            self._tokens.emit(SignalPostponed(signal, 0, 0 if self._state.signals else last_key, last_key, thrower))
         for subscription in subscriptions or ():
             if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
                 receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key

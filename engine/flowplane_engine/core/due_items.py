@@ -72,8 +72,11 @@ class DueItems:
             if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
                 break
             self._run(*item)
-        if state.signals:
+        while state.signals:
             self._run(0, _SIGNAL_KEY)
+            # Small ones must not pile up behind a large one, which gets one portion at a time.
+            if not may_go_on() or (state.signals and state.signals[0].after):
+                break
         if not self._waits_for_memory:
             self._tokens.chains.forget_before(state.due.first)
 

@@ -414,11 +414,14 @@ class SignalPostponed(Event, tag=43):
     """A signal has too many receivers on disk, or follows one that has.
 
     It is owed to the subscriptions with the keys in this range. `until` is 0 while it waits for earlier signals.
+    Those may lead to subscriptions beyond `last_key`, but not in later trees, nor in the tree that is its `thrower`.
     """
 
     signal: DeliverSignal
     after: int
     until: int
+    last_key: int
+    thrower: int
 
 
 class SignalContinued(Event, tag=44):

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
@@ -309,9 +311,9 @@ class State(WaitTables):
         self.due.add(event.expires_at, event.key)
 
     def _continue_signal(self, event: e.SignalContinued) -> None:
-        signal = self.signals.popleft().signal
+        first = self.signals.popleft()
         if event.after < event.until:
-            self.signals.appendleft(e.SignalPostponed(signal, event.after, event.until))
+            self.signals.appendleft(replace(first, after=event.after, until=event.until))
 
     # Other partitions -------------------------------------------------------------------------------------------------
 

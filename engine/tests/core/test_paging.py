@@ -183,6 +183,26 @@ def test_a_signal_does_not_overtake_one_that_is_delivered_in_portions(stores, mo
     assert scenario.jobs() == ["work"] * (1 + (second == "first"))
 
 
+def test_signals_behind_a_large_one_go_together_and_reach_neither_their_thrower_nor_later_instances(
+    stores, monkeypatch
+):
+    monkeypatch.setattr(catching, "RECEIVERS_AT_ONCE", 4)
+    own = b.signal("own")
+    throwing = b.process(b.start(), b.throw("throw", own), b.catch("catch", own), process_id="throwing")
+    scenario = Scenario(b.process(b.start(), b.catch("a", b.signal("go"))), throwing, checks_each_command=False)
+    for _ in range(6):
+        scenario.start()
+    page_out(stores.attach(scenario.engine).state)
+    scenario.signal("go")
+    *_, last = (scenario.start(process_id="throwing") for _ in range(3))
+
+    for _ in range(2):
+        scenario.do(scenario.engine.process_due)
+
+    assert not scenario.engine.state.signals
+    assert [it.key for it in listings.list_roots(scenario.engine.state)] == [last]
+
+
 def test_a_version_without_instances_in_memory_is_not_kept_compiled(stores):
     model = b.process(b.start(), b.service_task("work"))
     scenario = Scenario(model, checks_each_command=False)
