@@ -140,7 +140,7 @@ class ViewChild:
 
     def _launch(self, connection: socket.socket, generation: int) -> subprocess.Popen[bytes]:
         settings = self._settings
-        source = Source.parse(self._origin.backup) if self._origin.backup else settings.store
+        backup, prefix = self._origin.backup, settings.store.prefix if settings.store else ""
         own = protocol.ViewSettings(
             data=str(settings.data),
             max_bytes=settings.view_disk_bytes,
@@ -153,7 +153,8 @@ class ViewChild:
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
-            key_source=source.prefix if source else "",
+            key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
+            own_sources=(backup or prefix, prefix),
         )
         return subprocess.Popen(
             [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],

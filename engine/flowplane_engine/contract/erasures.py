@@ -22,7 +22,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         business_key: its digest.
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
-        key_source: as in `ViewSettings`, when it was requested.
+        key_sources: `ViewSettings.own_sources`, when it was requested.
         has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
             backups have that instance too.
         event_keys, variable_keys: where monitors found business keys. The latter are a process id and a path.
@@ -35,7 +35,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     requested_by: str = ""
     business_key: str = ""
     roots: dict[str, int] = {}
-    key_source: str = ""
+    key_sources: tuple[str, ...] = ("",)
     has_key_conflict: bool = False
     event_keys: tuple[str, ...] = ()
     variable_keys: tuple[tuple[str, str], ...] = ()

@@ -61,8 +61,10 @@ class ViewSettings(msgspec.Struct, frozen=True):
     timeline: int = 0
     cluster: str = ""
     generation: int = 0
-    # Names the cluster that has given out the data's keys, by the prefix of the restored backup or else its own.
-    key_source: str = ""
+    # Where the data's keys come from: the restored backup and its prefix, or else this cluster's prefix.
+    key_sources: frozenset[str] = frozenset({""})
+    # Where they mean the same instances: in that backup, and under this cluster's prefix.
+    own_sources: tuple[str, ...] = ("",)
     origin: str = ""
 
     @property
@@ -80,7 +82,7 @@ class LogRange(msgspec.Struct, frozen=True):
 
 
 class ProcessUse(msgspec.Struct):
-    """The memory of a process's top-level instances, with all that they have called."""
+    """A process's top-level instances, with all that they have called. `paged_size` is the part on disk."""
 
     process_id: str
     count: int = 0
@@ -89,14 +91,16 @@ class ProcessUse(msgspec.Struct):
     largest_size: int = 0
     is_paused: bool = False
     stopped_count: int = 0
+    paged_size: int = 0
 
 
 class MessageUse(msgspec.Struct):
-    """The memory of the kept messages with one name."""
+    """The kept messages with one name. `paged_size` is the part on disk."""
 
     name: str
     count: int = 0
     size: int = 0
+    paged_size: int = 0
 
 
 class ResourceUse(msgspec.Struct):

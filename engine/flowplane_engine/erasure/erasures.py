@@ -62,7 +62,7 @@ class Erasures:
         send: Send,
         forget_copies: Callable[[], None],
         *,
-        key_source: str,
+        key_sources: frozenset[str],
     ) -> None:
         """`forget_copies` drops what other parts keep of deleted rows."""
         database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
@@ -76,7 +76,7 @@ class Erasures:
         self._events = events
         self._store = store
         self._send = send
-        self._key_source = key_source
+        self._key_sources = key_sources
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
         self._erased_mark, self._checked_event = "", 0
@@ -113,7 +113,7 @@ class Erasures:
         """Delete what a restore has brought back, before a client or an export can read it."""
         erasures = [*self.entries.values(), *self._restored.entries]
         if erasures and not self._is_applied(self._make_mark(erasures)):
-            eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_source))
+            eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_sources))
             await eraser.erase_instances(None)
             await eraser.erase_events()
             await eraser.erase_mentions()
@@ -143,7 +143,7 @@ class Erasures:
         is_erased = mark == self._erased_mark or self._is_applied(mark)
         if is_erased and last_event > self._checked_event:
             # The view may have read old records of the event log again.
-            eraser = Eraser(self._database, self._events, Search(erasures, self._key_source))
+            eraser = Eraser(self._database, self._events, Search(erasures, self._key_sources))
             is_erased = not await eraser.erase_events(self._checked_event)
         if not is_erased:
             self._erased_mark = ""
@@ -187,7 +187,7 @@ class Erasures:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
 
     async def _erase(self, erasures: list[Erasure]) -> bool:
-        search, send = Search(erasures, self._key_source), self._send if self.is_active else None
+        search, send = Search(erasures, self._key_sources), self._send if self.is_active else None
         eraser = Eraser(self._database, self._events, search)
         # Messages go first, because the end of an instance lets a kept one start the next.
         is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)

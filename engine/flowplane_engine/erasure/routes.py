@@ -120,8 +120,8 @@ def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[
         file.set_progress_handler(None, 0)
     secret = next((it.secret for it in view.erasures.entries.values()), secrets.token_bytes(32))
     roots, monitors = {_find_root(request, key) for key in instances}, view.monitors.definitions.values()
-    key_source = view.settings.key_source
-    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret, key_source=key_source)
+    own = view.settings.own_sources
+    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret, key_sources=own)
     if business_key:
         erasure = replace(
             erasure,
@@ -129,7 +129,7 @@ def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[
             event_keys=tuple({"subject", *(it.event_key for it in monitors if it.takes_events)}),
             variable_keys=tuple({(process_id, it.variable_key) for it in monitors for process_id in it.processes}),
         )
-    search = Search([erasure], key_source, business_key)
+    search = Search([erasure], frozenset(own), business_key)
     roots.update(*search.find_roots(database))
     running = [is_running for root in roots for _, is_running in list_tree(database, root)]
     counts = {

@@ -30,11 +30,11 @@ class Search:
         conflicts: the ids of those whose instances' keys were found in another cluster's data.
     """
 
-    def __init__(self, erasures: Sequence[Erasure], key_source: str, business_key: str = "") -> None:
+    def __init__(self, erasures: Sequence[Erasure], key_sources: frozenset[str], business_key: str = "") -> None:
         """With the text of the only business key, SQLite skips most rows."""
         self.matched: set[str] = set()
         self.conflicts: set[str] = set()
-        self._foreign = {it.id for it in erasures if it.key_source != key_source or it.has_key_conflict}
+        self._foreign = {it.id for it in erasures if key_sources.isdisjoint(it.key_sources) or it.has_key_conflict}
         self._secrets = {it.secret for it in erasures}
         self._until = max(it.created_at for it in erasures)
         self._has_keys = any(it.business_key for it in erasures)

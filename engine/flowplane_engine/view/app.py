@@ -70,7 +70,7 @@ class View:
             store,
             self._send_for_repair,
             self._forget_copies,
-            key_source=settings.key_source,
+            key_sources=settings.key_sources,
         )
         self.previews = Previews()
         self.repairs = RepairRunner(database, self.follower, self._send_for_repair)

@@ -25,7 +25,7 @@ def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:
             checkpoint.sizes[name] = (target / name).stat().st_size
         else:
             (target / name).unlink(missing_ok=True)
-            checkpoint.lacks_events |= name != HISTORY_COPY and checkpoint.has_damage
+            checkpoint.lacks_events |= name != HISTORY_COPY and checkpoint.has_damage and (data / original).exists()
     return checkpoint
 
 

@@ -109,14 +109,16 @@ def test_another_clusters_instance_with_the_same_key_stays(scenario):
     assert len(scenario.keys()) == 2
 
 
-@pytest.mark.parametrize(("key_source", "kept_count"), [("", 0), ("other-cluster", 2)])
+@pytest.mark.parametrize(("key_source", "kept_count"), [("copy/1", 0), ("original/1", 0), ("original/2", 2)])
 @pytest.mark.parametrize("unknown", ["erased", "restored"])
 def test_a_key_without_a_known_start_erases_only_in_its_own_clusters_data(scenario, key_source, kept_count, unknown):
     def restore(source):
         clear_tables(scenario.database)
         Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
         scenario.database.execute("UPDATE instances SET is_partial = ?", (unknown == "restored",))
-        scenario.view.settings = replace(scenario.view.settings, key_source=source)
+        scenario.view.settings = replace(
+            scenario.view.settings, key_sources=frozenset({source, source.partition("/")[0]})
+        )
         scenario.restart()
         asyncio.run(scenario.view.erasures.prepare())
         apply(scenario)
@@ -124,11 +126,14 @@ def test_a_key_without_a_known_start_erases_only_in_its_own_clusters_data(scenar
 
     key = run(scenario)
     scenario.catch_up()
+    sources = {"key_sources": frozenset({"original/1", "original"}), "own_sources": ("original/1", "copy")}
+    scenario.view.settings = replace(scenario.view.settings, **sources)
+    scenario.restart()
     scenario.database.execute("UPDATE instances SET is_partial = ?", (unknown == "erased",))
     name = erase(scenario, instances=[key])["id"]
 
     # The second is this cluster's own backup of the restored data.
-    assert restore(key_source) == restore("") == kept_count
+    assert restore(key_source) == restore("copy/2") == kept_count
     assert ("another cluster" in str(scenario.ask(f"erasures/{name}")["notes"])) == bool(kept_count)
 
 
