@@ -91,7 +91,8 @@ def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
     uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for state in states for it in state.latest}
     for state in states:
         for (process_id,), count in state.pages.count("trees").items():
-            uses[process_id].count += count
+            use, size = uses[process_id], state.pages.count("tree bytes")[process_id,]
+            use.count, use.size, use.paged_size = use.count + count, use.size + size, use.paged_size + size
         for root in list_roots(state):
             use = uses[root.element.id]
             use.count += 1
@@ -109,7 +110,8 @@ def _measure_messages(states: Sequence[State]) -> list[MessageUse]:
         for (name,), count in state.pages.count("messages").items():
             paged = uses.setdefault(name, MessageUse(name[:_MAX_NAME_LENGTH]))
             paged.count += count
-            paged.size += state.pages.count("bytes")[name,]
+            paged.size += (size := state.pages.count("bytes")[name,])
+            paged.paged_size += size
         for message in state.messages.values():
             if (use := uses.get(message.name)) is None:
                 use = uses[message.name] = MessageUse(message.name[:_MAX_NAME_LENGTH])

@@ -78,6 +78,7 @@ class Page(msgspec.Struct, array_like=True, gc=False):
     ranks: dict[int, int] = {}
     messages: list[rows.MessageRow] = []
     remote_subscriptions: list[Subscribe] = []
+    tree_size: int = 0
 
     def adjust_times(self, shift: int) -> Page:
         """Apply the changes of the clock since it was written."""
@@ -149,6 +150,7 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
     entries = [(KEYS, 0, key) for key in ids]
     entries.append((common_digest("trees", root_id), 0, root.key))
     tallies: list[Tally] = [(("trees",), (root_id,), 1), (("elements",), (), len(ids))]
+    tallies.append((("tree bytes",), (root_id,), page.tree_size))
     if root.correlation_key:
         entries.append((digest("locks", root_id, root.correlation_key), 0, root.key))
     for wait in page.waits:

@@ -110,7 +110,7 @@ class Pages:
 
     def store_tree(self, root: ElementInstance) -> None:
         """Page out a tree, between two commands."""
-        page, instances = Page(root.key, Kind.TREES, self.totals.shift), list(root.walk())
+        page, instances = Page(root.key, Kind.TREES, self.totals.shift, tree_size=root.tree_size), list(root.walk())
         for instance in instances:
             page.instances += row_mapping.list_instance_rows(instance)
             for wait in instance.waits:

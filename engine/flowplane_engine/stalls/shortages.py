@@ -8,7 +8,7 @@ from flowplane_engine.contract.protocol import MESSAGE_QUOTA
 from flowplane_engine.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.protocol import ProcessUse, Progress, ResourceUse
+    from flowplane_engine.contract.protocol import MessageUse, ProcessUse, Progress, ResourceUse
 
 _NAMED: Final = 3
 # Of the largest use. Freeing a smaller one would not help.
@@ -39,7 +39,8 @@ class Shortages:
         stalls = {}
         for name, (subject, summary, effect) in _SHORTAGES.items():
             if name in progress.shortages and (use := progress.use) is not None:
-                users = sorted(_list_messages(use) + ([] if subject == "messages" else _list_others(use)), reverse=True)
+                others = [] if subject == "messages" else _list_others(use, subject)
+                users = sorted(_list_messages(use, subject) + others, reverse=True)
                 named = [it for it in users[:_NAMED] if it[0] >= _NAMED_SHARE * users[0][0]]
                 largest = "; ".join(f"{text} ({_describe_size(size)})" for size, text, _ in named)
                 explanation = (
@@ -54,19 +55,27 @@ class Shortages:
         return list(stalls.values())
 
 
-def _list_messages(use: ResourceUse) -> list[tuple[int, str, str]]:
+def _measure(use: MessageUse | ProcessUse, subject: str) -> int:
+    return use.size - use.paged_size if subject == "memory" else use.size
+
+
+def _list_messages(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
     advice = "Delete the messages that nobody needs, and correct their name or shorten their time to live."
     return [
-        (it.size, f"{count_of(it.count, 'message')} named “{it.name[:_MAX_NAME_LENGTH]}”", advice)
+        (_measure(it, subject), f"{count_of(it.count, 'message')} named “{it.name[:_MAX_NAME_LENGTH]}”", advice)
         for it in use.messages
     ]
 
 
-def _list_others(use: ResourceUse) -> list[tuple[int, str, str]]:
+def _list_others(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
     models = f"{count_of(use.version_count, 'deployed version')} of models"
     return [
         *(
-            (it.size, f"{count_of(it.count, 'instance')} of “{it.process_id[:_MAX_NAME_LENGTH]}”", _advise(it))
+            (
+                _measure(it, subject),
+                f"{count_of(it.count, 'instance')} of “{it.process_id[:_MAX_NAME_LENGTH]}”",
+                _advise(it),
+            )
             for it in use.processes
             if it.count
         ),

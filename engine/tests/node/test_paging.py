@@ -10,6 +10,7 @@ from tests.cluster.client import Client
 from tests.node import killing
 from tests.node.process import ROOT, NodeProcess
 from tests.node.small_disk import MEGABYTE, mounted
+from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 LIMIT = "--memory-limit", "100"
@@ -38,6 +39,10 @@ def test_more_than_the_memory_survives_a_kill_and_a_damaged_page_file(tmp_path):
         node.kill()
         node.start()
         assert "checkpoint_loaded" in node.errors
+        with ViewClient(node.port) as client:
+            (use,) = client.request("GET", "limits").json()["use"]["processes"]
+        assert use["count"] == 1100
+        assert use["size"] > use["paged_size"] > 100 * MEGABYTE
         assert node.stop() == 0
         with (node.folder / "snapshots/pages/pages.db").open("r+b") as file:
             file.seek(30 * MEGABYTE)
