@@ -80,6 +80,7 @@ QUESTIONS = (
     "deliveries",
 )
 REFUSED = {
+    "alerts/1": 404,
     **monitor_requests.REFUSED,
     "processes/{request_text}": 404,
     "erasures/{request_text}": 404,
@@ -108,6 +109,8 @@ class ViewRequests:
         """Ask every question and open every page, also without signing in. Return the text of the answers."""
         texts = [self.expect(200, "GET", path).text for path in QUESTIONS]
         texts += [self._customer.page(self._address(path)) for path in CONSOLE_PAGES]
+        for alert in self.expect(200, "GET", "alerts").json()["items"]:
+            self.expect(200, "GET", f"alerts/{alert['id']}")
         for path, status in REFUSED.items():
             self.expect(status, "GET", path)
         root = self._customer.public_url

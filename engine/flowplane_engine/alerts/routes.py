@@ -57,6 +57,14 @@ def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[Alert]:
     return {**page, "items": [request.view.alerts.evaluator.describe(item["id"]) for item in page["items"]]}
 
 
+@route("GET", "alerts/{alert_id}", since=FIRST_CHANGES)
+def get_alert(request: _Request) -> Alert:
+    """Read an alert."""
+    if not request.database.execute("SELECT 1 FROM alerts WHERE id = ?", (request.key,)).fetchone():
+        raise not_found(f"The view has no alert {request.key}.")
+    return request.view.alerts.evaluator.describe(request.key)
+
+
 # Webhooks -------------------------------------------------------------------------------------------------------------
 
 

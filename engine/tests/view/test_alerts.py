@@ -54,6 +54,8 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         assert (opened["type"], opened["data"]["webhook"]) == ("alert.opened", {"id": hook["id"], "name": "Ops"})
         assert (alert["stall"]["summary"], alert["stall"]["process_id"]) == ("Card declined", "process")
         assert client.ask("alerts", state="open")["items"] == [alert]
+        assert client.ask(f"alerts/{alert['id']}").items() >= alert.items()
+        assert client.request("GET", "alerts/999").status_code == 404
         wait_until(lambda: node.status()["attention"] == alert["id"])
         (view,) = (it for it in psutil.Process(node.process.pid).children() if "flowplane_engine.view" in it.cmdline())
         assert view.memory_info().rss < 60_000_000
