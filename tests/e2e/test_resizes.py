@@ -13,10 +13,22 @@ for name, mib in (("vast", 4_000_000), ("tiny", 90)):
         slug=name, name=name, nodes=1, partitions=1, replication_factor=1, memory_mib=mib, disk_mib=1024
     )
 """
+WITHDRAW_SIZES = """
+from provisioning.models import Size
+Size.objects.filter(slug__in=("vast", "tiny")).update(available=False)
+"""
 
 
-def test_a_resize_without_room_in_the_region_or_the_size_goes_back(stack):
+@pytest.fixture
+def unfit_sizes(stack):
+    """Later tests share the stack, and the console proposes the smallest size."""
     stack.manage("owner", "shell", "-c", UNFIT_SIZES)
+    yield
+    stack.manage("owner", "shell", "-c", WITHDRAW_SIZES)
+
+
+@pytest.mark.usefixtures("unfit_sizes")
+def test_a_resize_without_room_in_the_region_or_the_size_goes_back(stack):
     with running_cluster(stack, stack.customer()) as cluster:
         cluster.client.deploy()
         cluster.client.create(1)
