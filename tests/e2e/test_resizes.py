@@ -13,7 +13,7 @@ for name, mib in (("vast", 4_000_000), ("tiny", 90)):
         slug=name, name=name, nodes=1, partitions=1, replication_factor=1, memory_mib=mib, disk_mib=1024
     )
 """
-WITHDRAW_SIZES = """
+HIDE_SIZES = """
 from provisioning.models import Size
 Size.objects.filter(slug__in=("vast", "tiny")).update(available=False)
 """
@@ -24,7 +24,7 @@ def unfit_sizes(stack):
     """Later tests share the stack, and the console proposes the smallest size."""
     stack.manage("owner", "shell", "-c", UNFIT_SIZES)
     yield
-    stack.manage("owner", "shell", "-c", WITHDRAW_SIZES)
+    stack.manage("owner", "shell", "-c", HIDE_SIZES)
 
 
 @pytest.mark.usefixtures("unfit_sizes")
