@@ -15,7 +15,7 @@ for name, mib in (("vast", 4_000_000), ("tiny", 90)):
 """
 HIDE_SIZES = """
 from provisioning.models import Size
-Size.objects.filter(slug__in=("vast", "tiny")).update(available=False)
+Size.objects.filter(slug__in=("vast", "tiny")).update(is_offered=False)
 """
 
 
