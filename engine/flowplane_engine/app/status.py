@@ -77,6 +77,7 @@ class NodeStatus:
             "nodes": [member.node_id for member in node.members],
             "partitions": partitions,
             "healthy_partitions": sum(partition["leader"] is not None for partition in partitions),
+            "open_partitions": node.growth.count_open(),
             **{name: sum(partition[name] or 0 for partition in partitions) for name in _SUMMED},
             "disk_free_bytes": node.capacity.disk.free_bytes,
             "memory_bytes": node.capacity.memory_bytes,

@@ -13,6 +13,8 @@ from flowplane_engine.contract.history import EVENT_RECORDS, ORIGINALS
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from flowplane_engine.storage.layout import Layout
+
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
 # docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
@@ -110,6 +112,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         snapshot_position, position: those of the first partition, as in `PartitionContent`.
         counts: from the previous manifest on.
         until: a restore leaves out the records after this time.
+        message_partitions: 0 unless partitions were added. One that is younger than the chain has no snapshot.
     """
 
     format: int
@@ -122,6 +125,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     archive: Chain | None = None
     counts: list[Counts] = []
     until: int | None = None
+    message_partitions: int = 0
 
     @classmethod
     def begin(cls, chain: Chain, contents: list[PartitionContent]) -> Manifest:
@@ -144,6 +148,10 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     def encode(self) -> bytes:
         """Return the manifest as JSON."""
         return msgspec.json.encode(self)
+
+    def fits(self, layout: Layout) -> bool:
+        """Return whether its messages have the homes that they have in this layout."""
+        return (self.message_partitions or len(self.partitions)) == layout.message_partitions
 
     @property
     def ends(self) -> dict[int, int]:

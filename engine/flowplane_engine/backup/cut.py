@@ -53,8 +53,9 @@ def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State])
     events: list[Event] = batch.events
     for event in events:
         match event:
-            case RequestReceived() if event.number > states[event.sender].outboxes[partition].sent:
-                return False
-            case RequestsDelivered() if event.number > states[event.receiver].received[partition]:
+            case RequestReceived():
+                if (outbox := states[event.sender].outboxes.get(partition)) is None or event.number > outbox.sent:
+                    return False
+            case RequestsDelivered() if event.number > states[event.receiver].received.get(partition, 0):
                 return False
     return True

@@ -18,6 +18,7 @@ from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.contract.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.contract.protocol import FOLDER, has_settings
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.backup_location import Source
@@ -58,7 +59,10 @@ _FAILURES: Final = {
     Reason.TIME_NOT_ARCHIVED: (Problem.BACKUP_UNUSABLE, "the archived log does not cover that time"),
     Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
     Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
-    Reason.OTHER_PARTITIONS: (Problem.BACKUP_UNUSABLE, "it has another number of partitions"),
+    Reason.OTHER_PARTITIONS: (
+        Problem.BACKUP_UNUSABLE,
+        "it began with another number of partitions (--message-partitions)",
+    ),
     Reason.ERASURES_LOCKED: (
         Problem.BACKUP_UNUSABLE,
         "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
@@ -70,6 +74,7 @@ _FAILURES: Final = {
 class _Backup(NamedTuple):
     manifest: Manifest
     replays: dict[int, Replay]
+    pagings: dict[int, Paging]
     documents: list[Document]
     erasures: bytes | None = None
 
@@ -108,7 +113,7 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
         for_view = 2 * SPARE_BYTES_FOR_EVENTS if (settings.data / FOLDER).exists() else 0
         download = Download(Source.parse(requested.backup), settings.disk_reserve_bytes + for_view)
         await Transfer(download, settings.store, str(folder)).run()
-        if len(Manifest.read(folder).partitions) != settings.layout.partitions:
+        if not Manifest.read(folder).fits(settings.layout):
             raise TransferFailed(Reason.OTHER_PARTITIONS)
         open_erasures(folder, settings, requested.backup)
         requested.write(folder)
@@ -128,12 +133,12 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
-    memory = layout.partitions, settings.memory_limit_bytes
-    pagings = {it: Paging(folder.snapshots_of(it), it, *memory) for it in layout.partition_ids}
-    backup = None if is_copied else await _load(versions, settings, requested, pagings)
+    backup = None if is_copied else await _load(versions, settings, requested, folder)
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
     states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
+    folder.check_format()
+    folder.record_partitions(len(states))
     folder.open()
     if backup is not None:
         write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
@@ -156,8 +161,8 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
         raise CannotRun(
             Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
         ) from error
-    for partition in states:
-        pagings[partition].close_at(folder.snapshots_of(partition).positions[0], 0)
+    for partition, paging in backup.pagings.items() if backup else ():
+        paging.close_at(folder.snapshots_of(partition).positions[0], 0)
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
@@ -171,18 +176,19 @@ def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[in
         if (fetched / name).exists():
             (target / name).hardlink_to(fetched / name)
     plan = ReplayPlan({}, backup.manifest.until)
-    for partition, content in backup.manifest.partitions.items():
+    for partition in states:
+        content = backup.manifest.partitions[partition]
         (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)
         logs = [name_earlier_log(partition), log]
         plan.partitions[partition] = PartitionPlan(snapshot, content.snapshot_position, logs, *ends)
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
 
 
-async def _load(versions: DataVersions, settings: Settings, requested: Origin, pagings: dict[int, Paging]) -> _Backup:
+async def _load(versions: DataVersions, settings: Settings, requested: Origin, target: DataFolder) -> _Backup:
     try:
         await fetch(versions, settings, requested)
         erasures = open_erasures(versions.fetched, settings, requested.backup)
-        return _read(versions.fetched, Sealer(settings.sealing_keys), pagings)._replace(erasures=erasures)
+        return _read(versions.fetched, settings, target)._replace(erasures=erasures)
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
@@ -191,23 +197,30 @@ async def _load(versions: DataVersions, settings: Settings, requested: Origin, p
         ) from None
 
 
-def _read(folder: Path, sealer: Sealer, pagings: dict[int, Paging]) -> _Backup:
-    replays, batches = {}, {}
+def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
+    replays, pagings, batches = {}, {}, {}
     try:
         manifest = Manifest.read(folder)
+        layout = target.layout.with_at_least(len(manifest.partitions))
         for partition, content in manifest.partitions.items():
-            snapshot = read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
+            is_added = partition > layout.message_partitions and not content.snapshot_position
+            snapshot = None if is_added else read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
+            pagings[partition] = Paging(target.snapshots_of(partition), partition, layout, settings.memory_limit_bytes)
             replays[partition] = pagings[partition].start_from(snapshot)
             batches[partition] = _select_batches(folder, manifest, partition)
         replay_together(replays, batches)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+    # Nodes ran these already, but the cluster had not added them yet.
+    for partition in list(replays)[replays[FIRST_PARTITION].engine.state.partitions :]:
+        del replays[partition]
+        pagings.pop(partition).close()
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
     # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
     age_ms = max(read_wall_ms() - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
     for replay in replays.values():
         replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
-    return _Backup(manifest, replays, read_documents(folder, manifest.until, sealer))
+    return _Backup(manifest, replays, pagings, read_documents(folder, manifest.until, Sealer(settings.sealing_keys)))
 
 
 def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:
@@ -218,8 +231,11 @@ def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterato
         records = frames.read_file(folder / file_names(partition)[1], content.snapshot_position, content.position)
         return read_batches(records, content.snapshot_position)
 
+    if not content.position:
+        return iter(())
     if manifest.until is None or manifest.archive is None:
         return read()
     # The first segment counts whatever its times, because the other partitions' snapshots may depend on it.
-    end = max(find_position(read(), manifest.until), manifest.archive.first_ends[partition - 1])
+    first_ends = dict(enumerate(manifest.archive.first_ends, 1))
+    end = max(find_position(read(), manifest.until), first_ends.get(partition, 0))
     return takewhile(lambda found: found[0] <= end, read())

@@ -18,6 +18,7 @@ from msgspec import structs
 
 from flowplane_engine import __version__
 from flowplane_engine.backup.contents import (
+    BACKUP_FORMAT,
     MANIFEST,
     Chain,
     Counts,
@@ -211,12 +212,18 @@ class BackupWriter:
     async def _can_continue(self, previous: Manifest) -> bool:
         """Return whether each log still has the chain's last record. Every record is unique to its history."""
         replicas, ends = self._node.replicas, await self._node.find_each_end()
-        if previous.archive is None or previous.ends.keys() != replicas.keys():
+        if previous.archive is None or not previous.fits(self._node.layout):
             return False
-        if any(position > ends[partition] for partition, position in previous.ends.items()):
-            return False
-        checksums = [await _read_checksum(replicas[it].log, position) for it, position in previous.ends.items()]
-        return None not in checksums and checksums == previous.archive.checksums
+        checksums = dict(enumerate(previous.archive.checksums, 1))
+        for partition, replica in replicas.items():
+            position, checksum = previous.ends.get(partition, 0), checksums.get(partition, 0)
+            if (
+                position > ends[partition]
+                or checksum is None
+                or checksum != await _read_checksum(replica.log, position)
+            ):
+                return False
+        return True
 
     async def _begin_chain(self, previous: Manifest | None, number: int | None) -> None:
         clean_at = self._erasures.find_clean_at()
@@ -252,16 +259,20 @@ class BackupWriter:
     async def _export(self, previous: Manifest, cut: _Cut, folder: Path) -> Manifest:
         """Write the records between a manifest and a cut into a folder, and return the manifest for that cut."""
         assert previous.archive is not None
-        contents, checksums = [], []
-        for partition, content in previous.partitions.items():
-            log, position = self._node.replicas[partition].log, max(content.position, cut.ends[partition])
+        # While a cluster grows, this node may run more partitions than the chain has, or lack some that are empty.
+        contents, checksums = previous.partitions, dict(enumerate(previous.archive.checksums, 1))
+        for partition, replica in self._node.replicas.items():
+            content = contents.get(partition, PartitionContent(0, 0))
+            log, position = replica.log, max(content.position, cut.ends[partition])
             await export_log(log, content.position, position, folder / file_names(partition)[1])
-            contents.append(PartitionContent(content.snapshot_position, position))
-            checksums.append(await _read_checksum(log, position))
-        chain = structs.replace(previous.archive, checksums=checksums)
+            contents[partition] = PartitionContent(content.snapshot_position, position)
+            checksums[partition] = await _read_checksum(log, position)
+        chain = structs.replace(previous.archive, checksums=list(checksums.values()))
         write_changes(cut.changes, chain, folder)
         await self._view.export_events(chain, folder)
-        manifest = Manifest.begin(chain, contents)
+        manifest = Manifest.begin(chain, list(contents.values()))
+        if len(contents) > (homes := self._node.layout.message_partitions):
+            manifest.format, manifest.message_partitions = BACKUP_FORMAT, homes
         manifest.taken_at = cut.time
         since = max(previous.taken_at, previous.archive.since)
         manifest.counts = [*previous.counts[-1:], *(it for it in self._counts if since <= it.at <= cut.time)]
@@ -273,8 +284,8 @@ class BackupWriter:
         self._last_written = Manifest.read(folder)
         self._counts = [counts for counts in self._counts if counts.at > manifest.taken_at]
         self._view.record_archived(manifest.archive)
-        for partition, position in manifest.ends.items():
-            self._node.replicas[partition].snapshotting.record_archived(position)
+        for partition, replica in self._node.replicas.items():
+            replica.snapshotting.record_archived(manifest.ends[partition])
 
     async def _transfer(self, task: FindNewest | Append, folder: Path) -> None:
         if self._store is None:

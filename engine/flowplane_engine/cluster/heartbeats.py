@@ -79,6 +79,10 @@ class Heartbeat(msgspec.Struct, frozen=True):
     load: float = 0.0
     served_jobs: frozenset[int] = frozenset()
 
+    def replica(self, partition: int) -> ReplicaReport:
+        """Return its replica, which is empty until the node has been restarted with that many partitions."""
+        return self.replicas.get(partition) or ReplicaReport()
+
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode
 decode_heartbeat = msgspec.msgpack.Decoder(Heartbeat).decode

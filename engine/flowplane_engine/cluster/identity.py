@@ -37,7 +37,7 @@ class ClusterIdentity:
 
     def __init__(self, settings: ClusterSettings, layout: Layout, origin: Origin) -> None:
         def derive(purpose: str) -> bytes:
-            subject = f"{purpose} {layout.partitions} {layout.replicas} {origin.timeline} {origin.backup}"
+            subject = f"{purpose} {layout.message_partitions} {layout.replicas} {origin.timeline} {origin.backup}"
             return hmac.digest(os.fsencode(settings.secret), subject.encode(), "sha256")
 
         self.password = "key" + derive("password").hex()

@@ -29,19 +29,19 @@ class Leadership:
         self.leaders: dict[int, Heartbeat] = {}
         self.damaged: set[int] = set()
         for partition in layout.partition_ids:
-            latest = max(nodes, key=lambda node: node.replicas[partition].term)
-            if latest.replicas[partition].term:
+            latest = max(nodes, key=lambda node: node.replica(partition).term)
+            if latest.replica(partition).term:
                 self.leaders[partition] = latest
-            if any(node.replicas[partition].kept_position is not None for node in nodes):
+            if any(node.replica(partition).kept_position is not None for node in nodes):
                 self.damaged.add(partition)
 
     def highest_position(self, partition: int) -> int:
         """Return the last record that any node has seen. A node that has not read it must not take over."""
-        return max(node.replicas[partition].position for node in self._nodes)
+        return max(node.replica(partition).position for node in self._nodes)
 
     def archived_position(self, partition: int) -> int:
         """Return the last record that any node knows to be archived."""
-        return max(node.replicas[partition].archived_position for node in self._nodes)
+        return max(node.replica(partition).archived_position for node in self._nodes)
 
     @property
     def is_log_server_short_of_disk(self) -> bool:
@@ -53,13 +53,20 @@ class Leadership:
         """The highest data format that all running nodes read."""
         return min(node.max_format for node in self._nodes)
 
+    @property
+    def common_partitions(self) -> int:
+        """How many partitions the cluster can grow to now: 0 unless all nodes with a log server are well."""
+        has_log_servers = {node.node_id for node in self._nodes}.issuperset(range(self._layout.replicas))
+        is_well = has_log_servers and all(map(_is_ready_for_more, self._nodes))
+        return min(len(node.replicas) for node in self._nodes) if is_well else 0
+
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
         load, ranks = self._count_load(), {}
         for partition in self._layout.partition_ids:
             if partition in self.leaders or partition in self.damaged:
                 continue
-            able = [it for it in self._nodes if it.replicas[partition].is_current and not it.is_leaving]
+            able = [it for it in self._nodes if it.replica(partition).is_current and not it.is_leaving]
             able.sort(key=lambda node: (node.is_short_of_disk, load[node.node_id], node.node_id))
             ranks[partition] = [node.node_id for node in able]
             load.update(ranks[partition][:1])
@@ -71,7 +78,10 @@ class Leadership:
         if not led or len(self.leaders) < self._layout.partitions:
             return None
         load, is_short = self._count_load(), self.leaders[led[0]].is_short_of_disk
-        ready = filter(_is_ready_for_more, self._nodes)
+        ready = list(filter(_is_ready_for_more, self._nodes))
+        if any(len(node.replicas) != self._layout.partitions for node in self._nodes):
+            # These nodes count different loads, and would hand a partition back and forth.
+            return led[0] if is_short and any(led[0] in node.replicas for node in ready) else None
         return led[-1] if any(is_short or load[node.node_id] + 2 <= len(led) for node in ready) else None
 
     def find_truncation(self, partition: int) -> int:
@@ -81,7 +91,7 @@ class Leadership:
         was down fetches a snapshot when it returns.
         """
         layout = self._layout
-        covered = [it.replicas[partition].covered_position for it in self._nodes if it.node_id < layout.replicas]
+        covered = [it.replica(partition).covered_position for it in self._nodes if it.node_id < layout.replicas]
         return min(covered) if len(covered) >= layout.majority and partition not in self.damaged else 0
 
     def _count_load(self) -> Counter[int]:

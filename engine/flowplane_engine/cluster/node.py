@@ -22,6 +22,7 @@ from flowplane_engine.cluster.replica import ClusterReplica
 from flowplane_engine.cluster.salvage import salvage_logs
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, ViewReport
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader
@@ -316,6 +317,7 @@ class ClusterNode(Node):
         node_id, now = self.layout.node_id, time.monotonic()
         leadership = self._leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
         self.ready_jobs.served_at_leaders = {it: node.served_jobs for it, node in leadership.leaders.items()}
+        self.growth.aim_for(leadership.common_partitions if self._is_settled else 0)
         successors = leadership.rank_successors() if self._is_settled else {}
         self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
         surplus = leadership.choose_handover(node_id) if self._is_settled else None
@@ -347,7 +349,9 @@ class ClusterNode(Node):
         log, leadership = replica.log, self._leadership
         # Only where no node knows of a record, so that an empty log never takes the place of a lost one.
         is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
-        may_create = self._creates_logs and self._is_settled and is_new and replica.id not in leadership.damaged
+        first = self.replicas[FIRST_PARTITION]
+        is_expected = self._creates_logs or (first.is_current and replica.id > first.known_partitions)
+        may_create = is_expected and self._is_settled and is_new and replica.id not in leadership.damaged
         await replica.watch.check(may_create=may_create)
         replica.snapshotting.record_archived(leadership.archived_position(replica.id))
         replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk

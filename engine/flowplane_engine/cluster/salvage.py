@@ -26,7 +26,7 @@ async def salvage_logs(
         return json_response({"error": "nothing_lost"}, HTTPStatus.CONFLICT)
     salvaged, better = [], None
     for partition, position in kept.items():
-        if further := [it for it in peers if (it.replicas[partition].kept_position or 0) > position]:
+        if further := [it for it in peers if (it.replica(partition).kept_position or 0) > position]:
             better = further[0].node_id
             continue
         try:

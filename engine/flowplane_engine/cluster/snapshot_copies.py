@@ -57,13 +57,13 @@ class SnapshotCopies:
         able = [
             peer
             for peer in self._peers.alive.values()
-            if peer.replicas[replica.id].snapshot_position >= replica.log.first_position - 1
+            if peer.replica(replica.id).snapshot_position >= replica.log.first_position - 1
         ]
         if not able:
             return False
         # At random, so that one damaged file cannot block this node.
         peer = secrets.choice(able)
-        position = peer.replicas[replica.id].snapshot_position
+        position = peer.replica(replica.id).snapshot_position
         try:
             with replica.snapshots.receive(position) as add:
                 await self._download(peer, replica.id, position, add)

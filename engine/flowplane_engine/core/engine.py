@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from flowplane_engine.core import requests, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.ad_hoc import AdHocSubprocesses
+from flowplane_engine.core.added_partitions import add_partition, adopt_partition
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.controls import adopt_controls, change_controls, purge_log
@@ -235,8 +236,14 @@ class Engine:
                 self._catcher.take_signal(request)
             case requests.Controls():
                 adopt_controls(self._tokens, request)
+            case requests.AddPartition():
+                adopt_partition(self._tokens, request)
             case _:
                 assert_never(request)
+
+    def add_partition(self) -> None:
+        """Add the next partition to the cluster. Only the first one does this."""
+        add_partition(self._tokens)
 
     def confirm_delivery(self, receiver: int, number: int) -> None:
         """Forget the requests that the receiver has on disk, up to this number."""

@@ -431,4 +431,11 @@ class SignalContinued(Event, tag=44):
     until: int
 
 
+class PartitionAdded(Event, tag=45):
+    """The cluster has this partition, and all below it. The first one owes it everything that is deployed."""
+
+    partition: int
+    last_key: int
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from msgspec.structs import asdict
-
+from flowplane_engine.core.added_partitions import make_addition
 from flowplane_engine.core.instances import MessageSubscription
 from flowplane_engine.core.listings import list_waits
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.core.requests import AddProcess, Subscribe
+from flowplane_engine.core.requests import Subscribe
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,9 +23,8 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
     Messages and signals that were delivered in the lost records are lost with them.
     """
     if sender.partition == FIRST_PARTITION:
-        yield sender.controls
-        yield from sender.resources.by_key.values()
-        yield from (AddProcess(**asdict(sender.processes.read_row(key))) for key in sender.processes)
+        yield from sender.list_definitions()
+        yield from (make_addition(sender, it + 1) for it in range(sender.message_partitions, sender.partitions))
     for it in list_waits(sender):
         if isinstance(it, MessageSubscription) and sender.find_remote_home(it.correlation_key) == receiver:
             yield Subscribe(it.key, it.name, it.correlation_key, it.process_id, it.is_once)

@@ -96,7 +96,22 @@ class Controls(_Request, tag=9):
     message_megabytes: int = 0
 
 
+class AddPartition(_Request, tag=10):
+    """The first partition has added this one, whose keys follow `last_key`."""
+
+    partition: int
+    last_key: int
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
-    AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal | AddResource | Controls
+    AddProcess
+    | Subscribe
+    | Unsubscribe
+    | DeliverMessage
+    | ReturnMessage
+    | DeliverSignal
+    | AddResource
+    | Controls
+    | AddPartition
 )

@@ -49,6 +49,8 @@ def list_memory(state: State) -> rows.Tables:
         list(state.resources.by_key.values()),
         state.controls,
         list(state.signals),
+        state.partitions,
+        state.message_partitions,
     )
 
 
@@ -73,7 +75,8 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
 
 
 def _load_definitions(tables: rows.Tables) -> State:
-    state = State(tables.partition, len(tables.other_partitions) + 1)
+    state = State(tables.partition, tables.message_partitions or len(tables.other_partitions) + 1)
+    state.partitions = tables.partitions or state.partitions
     state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
     state.signals.extend(tables.signals)

@@ -182,6 +182,9 @@ class Tables(_Row):
     resources: list[AddResource] = []
     controls: Controls = msgspec.field(default_factory=Controls)
     signals: list[SignalPostponed] = []
+    # Before release 1.7.0, both followed from `other_partitions`.
+    partitions: int = 0
+    message_partitions: int = 0
 
 
 _encoder = msgspec.msgpack.Encoder()

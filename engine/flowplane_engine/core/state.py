@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import events as e
@@ -27,18 +27,25 @@ from flowplane_engine.core.message_buffer import Message
 from flowplane_engine.core.open_documents import OpenDocuments
 from flowplane_engine.core.outbox import Outbox
 from flowplane_engine.core.pages import Pages
-from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
+from flowplane_engine.core.partitioning import (
+    ALL_OTHERS,
+    FIRST_PARTITION,
+    PARTITION_SHIFT,
+    partition_of_key,
+    partition_of_message,
+)
 from flowplane_engine.core.process_versions import ProcessVersions
+from flowplane_engine.core.requests import AddProcess
 from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.snapshot_rows import ProcessRow
 from flowplane_engine.core.topics import Subscriptions
 from flowplane_engine.core.wait_tables import WaitTables
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from flowplane_engine.bpmn.graph import Element, Process
-    from flowplane_engine.core.requests import Subscribe
+    from flowplane_engine.core.requests import PartitionRequest, Subscribe
 
 HOUR_MS = 3_600_000
 # A little over a year. Billing reads the counts much sooner.
@@ -55,9 +62,10 @@ class State(WaitTables):
     """All tables of one partition."""
 
     def __init__(self, partition: int = 1, partitions: int = 1) -> None:
+        """Begin with the number of partitions that the cluster was created with."""
         super().__init__(partition << PARTITION_SHIFT, Pages(self))
         self.partition = partition
-        self.partitions = partitions
+        self.partitions = self.message_partitions = partitions
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
@@ -124,7 +132,7 @@ class State(WaitTables):
         """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
         if not self.outboxes:
             return 0
-        home = partition_of_message(correlation_key, self.partitions)
+        home = partition_of_message(correlation_key, self.message_partitions)
         return 0 if home == self.partition else home
 
     def _find_appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
@@ -158,6 +166,7 @@ class State(WaitTables):
             e.LogPurged: self._purge_log,
             e.SignalPostponed: self.signals.append,
             e.SignalContinued: self._continue_signal,
+            e.PartitionAdded: self._add_partition,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
@@ -316,6 +325,23 @@ class State(WaitTables):
             self.signals.appendleft(replace(first, after=event.after, until=event.until))
 
     # Other partitions -------------------------------------------------------------------------------------------------
+
+    def list_definitions(self) -> Iterator[PartitionRequest]:
+        """Yield what every other partition needs from the first one."""
+        yield self.controls
+        yield from self.resources.by_key.values()
+        yield from (AddProcess(**asdict(self.processes.read_row(key))) for key in self.processes)
+
+    def _add_partition(self, event: e.PartitionAdded) -> None:
+        self.partitions = event.partition
+        for other in range(1, event.partition + 1):
+            if other != self.partition and other not in self.outboxes:
+                self.outboxes[other], self.received[other] = Outbox(), 0
+        if self.partition == event.partition:
+            self.last_key = max(self.last_key, event.last_key)
+        elif self.partition == FIRST_PARTITION:
+            for request in self.list_definitions():
+                self.outboxes[event.partition].add(request)
 
     def _send_request(self, event: e.RequestSent) -> None:
         for receiver in self.outboxes if event.receiver == ALL_OTHERS else (event.receiver,):

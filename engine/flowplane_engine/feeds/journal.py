@@ -84,7 +84,8 @@ class Position:
         """Return whether the destination may lack an instance, or a part of it, that has ended at this time."""
         if ended_at is None or not self.copies_from:
             return True
-        return ended_at >= int(msgspec.json.decode(self.copies_from)[(instance >> PARTITION_SHIFT) - 1])
+        times, partition = msgspec.json.decode(self.copies_from, type=list[int]), instance >> PARTITION_SHIFT
+        return partition > len(times) or ended_at >= times[partition - 1]
 
 
 _COLUMNS: Final = [field.name for field in fields(Position) if field.default is MISSING]

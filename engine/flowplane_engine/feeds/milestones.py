@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.core.partitioning import MAX_PARTITIONS
+
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterable, Sequence
@@ -53,6 +55,7 @@ class Milestones:
         return next((it for it in reversed(self._kept) if unsent is None or it.number < unsent), None)
 
     def find_before(self, positions: Sequence[int]) -> Milestone | None:
-        """Return the last one that is not ahead of these positions."""
-        earlier = (it for it in reversed(self._kept) if all(map(int.__le__, it.positions, positions)))
+        """Return the last one that is not ahead of these positions, which may lack added partitions."""
+        padded = [*positions, *[0] * MAX_PARTITIONS]
+        earlier = (it for it in reversed(self._kept) if all(map(int.__le__, it.positions, padded)))
         return next(earlier, None) if positions else None

@@ -46,7 +46,8 @@ class Placement:
         self._starts += 1
         if self._chosen and node.find_leader(self._chosen) is not None:
             return self._chosen
-        if not (leaders := {it: leader for it in node.replicas if (leader := node.find_leader(it)) is not None}):
+        partitions = range(FIRST_PARTITION, node.growth.count_open() + 1)
+        if not (leaders := {it: leader for it in partitions if (leader := node.find_leader(it)) is not None}):
             return FIRST_PARTITION
         if not self._was_busy and self._starts <= FEW_STARTS:
             return self._take_next(list(leaders))

@@ -45,6 +45,7 @@ class Router:
     @property
     def handlers(self) -> Handlers:
         """The handlers, by the names of their methods."""
+        homes = self._node.layout.message_partitions
         choices: dict[str, Callable[[Any], int]] = {
             "DeployResource": lambda _: FIRST_PARTITION,
             "DeployProcess": lambda _: FIRST_PARTITION,
@@ -55,8 +56,8 @@ class Router:
             "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
             "EvaluateConditions": self._choose_next,
-            "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
-            "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, len(self._node.replicas)),
+            "PublishMessage": lambda request: partition_of_message(request.correlationKey, homes),
+            "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, homes),
             "SearchUserTasks": lambda request: request.partition,
             "CancelInstances": lambda request: request.partition,
             "DeleteMessages": lambda request: request.partition,

@@ -14,6 +14,7 @@ from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.growth import PartitionGrowth
 from flowplane_engine.node.ready_jobs import ReadyJobs
 from flowplane_engine.node.relay import Relay
 from flowplane_engine.node.tracing import TracingSwitch
@@ -66,6 +67,7 @@ class Node(ABC):
         self.replicas = replicas
         self.clock = clock
         self.capacity = capacity
+        self.growth = PartitionGrowth(replicas, folder)
         self.relay = Relay(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])

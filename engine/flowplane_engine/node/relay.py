@@ -64,7 +64,12 @@ class Relay:
 def _carry(source: Replica, target: Replica) -> None:
     """Tell the target what the source has on disk. Anything newer might still be lost."""
     partition = target.partition
-    if not partition.accepts_commands:
+    # While a partition is added, and while a state is loaded, one of the two may not know the other.
+    if (
+        not partition.accepts_commands
+        or source.id not in target.state.outboxes
+        or target.id not in source.state.outboxes
+    ):
         return
     engine, sent, arrived = partition.engine, source.sent.get(target.id, 0), source.received.get(target.id, 0)
     received, outbox = engine.state.received[source.id], source.state.outboxes[target.id]

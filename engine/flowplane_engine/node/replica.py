@@ -38,6 +38,7 @@ class Replica:
 
     Attributes:
         sent, received: for each other partition, the number of the last request to it and from it that is on disk.
+        known_partitions: how many partitions the cluster has, by this one's records on disk.
         listeners: called after each change that is on disk.
     """
 
@@ -46,13 +47,14 @@ class Replica:
         self.log = log
         self.partition = Partition(clock, capacity, is_replicated=folder.layout.is_cluster)
         self.snapshots = folder.snapshots_of(self.id)
-        self.paging = Paging(self.snapshots, self.id, folder.layout.partitions, capacity.memory_limit_bytes)
+        self.paging = Paging(self.snapshots, self.id, folder.layout, capacity.memory_limit_bytes)
         # In a cluster the log must stay until the other nodes have snapshots too.
         self.snapshotting = Snapshotting(
             self.snapshots, self.paging, log, capacity, truncates=not folder.layout.is_cluster
         )
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
+        self.known_partitions = folder.layout.message_partitions
         self.listeners: list[Callable[[Replica], None]] = []
         self._folder = folder
         self._layout = folder.layout
@@ -72,7 +74,7 @@ class Replica:
     def forget(self) -> None:
         """Drop the state. Loading it again would otherwise take twice the memory."""
         self.paging.close()
-        self.partition.engine = Engine(State(self.id, self._layout.partitions))
+        self.partition.engine = Engine(State(self.id, self._layout.message_partitions))
 
     def adopt(self, replay: Replay) -> None:
         """Use the state that a replay has read so far."""
@@ -101,7 +103,7 @@ class Replica:
         self._folder.raise_format(self.state.format)
         records = self._writer.split(batch.time, batch.events) if batch.needs_record else []
         position, is_valid = self.log.last_position + len(records), self.partition.is_leading
-        counts = self._count_requests() if is_valid else (self.sent, self.received)
+        counts = self._count_requests() if is_valid else (self.sent, self.received, self.known_partitions)
         if is_valid:
             self.paging.make_room(sum(map(len, records)))
             self._take_snapshot_if_due(position)
@@ -128,17 +130,18 @@ class Replica:
                 loop = asyncio.get_running_loop()
                 self._snapshot_retry = loop.call_later(_SNAPSHOT_RETRY_SECONDS, self.request_snapshot_check)
 
-    def _count_requests(self) -> tuple[dict[int, int], dict[int, int]]:
-        return {other: outbox.sent for other, outbox in self.state.outboxes.items()}, dict(self.state.received)
+    def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int]:
+        state = self.state
+        return {other: outbox.sent for other, outbox in state.outboxes.items()}, dict(state.received), state.partitions
 
-    def _announce(self, sent: dict[int, int], received: dict[int, int]) -> None:
+    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
         self._last_record.advance(self.log.last_position, self.log.last_checksum)
         self.paging.confirm(self.log.last_position)
-        self._notify(sent, received)
+        self._notify(sent, received, partitions)
 
-    def _notify(self, sent: dict[int, int], received: dict[int, int]) -> None:
-        self.sent, self.received = sent, received
+    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int) -> None:
+        self.sent, self.received, self.known_partitions = sent, received, partitions
         for listener in self.listeners:
             listener(self)
 

@@ -106,7 +106,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=_parse_host, default="127.0.0.1:26500")
     add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=_parse_host)
     add("share-port", "yes|no", "several nodes on this machine listen on one port", type=_parse_yes, default="no")
-    add("partitions", "NUMBER", "fixed when the data is created (%(default)s)", type=_parse_partitions, default="1")
+    add("partitions", "NUMBER", "can be raised, but not lowered (%(default)s)", type=_parse_partitions, default="1")
+    add("message-partitions", "NUMBER", "the first --partitions, if that was raised since", type=_parse_partitions)
     add("node-id", "NUMBER", "this node in its cluster; may end a name (%(default)s)", type=_parse_node_id, default="0")
     secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
     add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=_parse_hosts)
@@ -170,10 +171,12 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--token-keys and --audience must be used together")
     if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
         parser.error("--memory-size needs a --memory-limit that is not larger")
+    if (message_partitions := args.message_partitions or 0) > args.partitions:
+        parser.error("--message-partitions cannot be more than --partitions")
     cluster, store = _read_cluster(parser, args, environment), _read_store(parser, args, environment)
     return Settings(
         data=args.data,
-        layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id),
+        layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id, message_partitions),
         cluster=cluster,
         log_server_program=args.log_server_program,
         listen=args.listen,

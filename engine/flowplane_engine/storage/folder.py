@@ -9,6 +9,7 @@ import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.formats import CONTROLS_FORMAT
 from flowplane_engine.log.last_record import LastRecord, open_last_records
 from flowplane_engine.storage.layout import FORMAT, Layout
 from flowplane_engine.storage.snapshots import SnapshotFolder
@@ -79,16 +80,24 @@ class DataFolder:
         """Open the data in a locked folder. Raises the same errors as `check_format` and `check_layout`."""
         self.check_format()
         self.check_layout()
+        self.layout = self.layout.with_at_least(Layout.read(self.path).partitions)
         self.last_records = open_last_records(self.path / "position", self.layout.partitions)
 
     def check_layout(self) -> None:
         """Raise `CannotRun` if the folder has data of another layout."""
-        if (self.path / "format").exists() and (found := Layout.read(self.path)) != self.layout:
+        if (self.path / "format").exists() and (found := Layout.read(self.path)).original != self.layout.original:
             raise CannotRun(
                 Problem.INVALID_SETTING,
                 f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. To move "
-                "data to another number of log servers, restore a backup. The number of partitions cannot change.",
+                "data to another number of log servers, restore a backup. To add partitions, which cannot be undone, "
+                f"also give --message-partitions {found.message_partitions}.",
             )
+
+    def record_partitions(self, partitions: int) -> None:
+        """Have each later start run at least this many partitions, whatever its settings say."""
+        if partitions > (found := Layout.read(self.path)).partitions:
+            self.raise_format(CONTROLS_FORMAT)
+            found.with_at_least(partitions).write(self.path)
 
     def _lock(self, name: str, wait_seconds: float) -> int:
         file = os.open(self.path / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -136,7 +145,7 @@ class DataFolder:
     def _read_format(self) -> int:
         path = self.path / "format"
         if not path.exists():
-            self.layout.write(self.path)
+            self.layout.original.write(self.path)
             write_durably(path, b"%d\n" % self.layout.format)
         try:
             return int(path.read_text())

@@ -1,9 +1,9 @@
-"""A cluster's shape and a node's place in it. Both are fixed when the node's data is created."""
+"""A cluster's shape and a node's place in it."""
 
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.formats import LATEST_FORMAT
@@ -20,11 +20,28 @@ FORMAT: Final = LATEST_FORMAT
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """How many partitions there are, how many log servers have a replica of each, and which node this is."""
+    """How many partitions there are, how many log servers have a replica of each, and which node this is.
+
+    Attributes:
+        message_partitions: how many partitions the cluster was created with. Messages keep their homes on these.
+    """
 
     partitions: int = 1
     replicas: int = 1
     node_id: int = 0
+    message_partitions: int = 0
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "message_partitions", self.message_partitions or self.partitions)
+
+    @property
+    def original(self) -> Layout:
+        """The layout without added partitions."""
+        return replace(self, partitions=self.message_partitions)
+
+    def with_at_least(self, partitions: int) -> Layout:
+        """Return the layout with this many partitions, unless it has more."""
+        return replace(self, partitions=max(self.partitions, partitions))
 
     @property
     def partition_ids(self) -> range:
@@ -49,7 +66,7 @@ class Layout:
     @property
     def format(self) -> int:
         """The lowest data format that can hold this layout, so that earlier releases can take over where possible."""
-        return 1 if self == Layout() else 2
+        return 1 if self.original == Layout() else 2
 
     @classmethod
     def read(cls, folder: Path) -> Layout:
@@ -67,14 +84,19 @@ class Layout:
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
 
     def write(self, folder: Path) -> None:
-        """Store the layout with new data."""
-        if self.format > 1:
+        """Store the layout with its data."""
+        if self != Layout():
             write_durably(folder / LAYOUT_FILE, self.to_json().encode())
 
     def to_json(self) -> str:
         """Return the content of the layout's file."""
-        return json.dumps(asdict(self))
+        members = asdict(self)
+        if self == self.original:
+            # Earlier releases refuse a member that they do not know.
+            del members["message_partitions"]
+        return json.dumps(members)
 
     def __str__(self) -> str:
         node = f"node {self.node_id} of a cluster with {self.replicas} log servers"
-        return f"{node if self.is_cluster else 'a single node'}, with --partitions {self.partitions}"
+        homes = "" if self == self.original else f" --message-partitions {self.message_partitions}"
+        return f"{node if self.is_cluster else 'a single node'}, with --partitions {self.partitions}{homes}"

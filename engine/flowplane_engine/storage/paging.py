@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.core.state import State
+    from flowplane_engine.storage.layout import Layout
     from flowplane_engine.storage.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
@@ -69,12 +70,12 @@ def find_budget(memory_limit_bytes: int) -> int:
 class Paging:
     """The page file and checkpoints of one partition. Its methods may raise `PagesFailed`."""
 
-    def __init__(self, snapshots: SnapshotFolder, partition: int, partitions: int, memory_limit_bytes: int) -> None:
+    def __init__(self, snapshots: SnapshotFolder, partition: int, layout: Layout, memory_limit_bytes: int) -> None:
         """The files are among the snapshots, which every release moves along with the data that they belong to."""
         self._snapshots = snapshots
         self._folder = snapshots.path / PAGES
-        self._layout = partition, partitions
-        self._budget = find_budget(memory_limit_bytes) // partitions
+        self._layout = partition, layout.message_partitions
+        self._budget = find_budget(memory_limit_bytes) // layout.partitions
         self.file = PageFile(self._folder)
         self._attached: tuple[State, Eviction] | None = None
         self._unconfirmed: int | None = None

@@ -61,9 +61,7 @@ def count_lost_keys(lost_records: int) -> int:
 
 async def _salvage(folder: DataFolder) -> str:
     snapshots = {partition: folder.snapshots_of(partition) for partition in folder.layout.partition_ids}
-    replays = {
-        partition: Paging(it, partition, len(snapshots), 0).start_replay() for partition, it in snapshots.items()
-    }
+    replays = {partition: Paging(it, partition, folder.layout, 0).start_replay() for partition, it in snapshots.items()}
     if await _is_intact(folder, replays):
         return "The data is not damaged. Nothing was changed."
     states, salvaged, known = {}, 0, 0

@@ -64,6 +64,8 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         if not (restored / REPLAY_PLAN).exists() or read_origin(database) == settings.origin:
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
+        # The log of a partition that was not added yet begins again.
+        database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
         try:
             for partition, steps in plan.partitions.items():
                 yield from _replay(Projection(database, partition), restored, steps)

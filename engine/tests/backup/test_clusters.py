@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
 import pytest
+from flowplane_engine.core.partitioning import partition_of_key
 from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, note_time
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
@@ -91,3 +92,48 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         # A call that was repeated because of the kill may have started a further instance.
         waiting = cluster.nodes[0].waiting_instances()
         assert (waiting >= set(created), waiting & set(later)) == (True, set())
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(900)
+def test_a_cluster_grows_by_a_rolling_restart_and_keeps_its_archive(tmp_path, prefix):
+    def restart(node_id):
+        (node := cluster.nodes[node_id]).stop()
+        cluster.launch(node_id, "--require-data", "yes")
+        cluster.wait_until(lambda: node.status()["state"] == "serving")
+        load.advance(3)
+
+    with Cluster(tmp_path, *prefix.options, "--archive-interval", "2") as cluster:
+        original = cluster.layout
+        with (load := Load(cluster)).running():
+            cluster.raise_partitions(6)
+            restart(0)
+            assert (back_up(cluster.nodes[0], 1), back_up(cluster.nodes[1], 2)) == ("done", "done")
+            cluster.layout = original
+            restart(0)
+            assert {(len(it.status()["partitions"]), it.status()["format"]) for it in cluster.nodes.values()} == {
+                (3, 2)
+            }
+
+            cluster.raise_partitions(6)
+            for node_id in range(3):
+                restart(node_id)
+            cluster.wait_until_grown()
+            cluster.wait_until(lambda: len(set(map(partition_of_key, list(load.created)))) == 6)
+        load.check()
+        assert back_up(cluster.nodes[2], 3) == "done"
+        assert prefix.manifest(3)["archive"]["chain"] == prefix.manifest(1)["archive"]["chain"]
+        started = cluster.count_instances()
+
+        # A node without data learns from the log what its settings do not say.
+        grown, cluster.layout = cluster.layout, original
+        cluster.launch(3)
+        assert cluster.nodes[3].wait() == 14
+        cluster.start(3)
+
+        for timeline, (number, cluster.layout) in enumerate([(3, original), (2, grown)], 1):
+            cluster.stop_all()
+            cluster.options = prefix.restoring(number, timeline)
+            cluster.start(0, 1, 2)
+            cluster.wait_until_grown()
+            assert (cluster.count_instances() == started) == (number == 3)

@@ -111,3 +111,31 @@ def test_a_backup_without_room_for_a_checkpoint_fails_and_costs_no_history(tmp_p
             assert read_past(client) == past
             disk.free()
             assert back_up(node, 2) == "done"
+
+
+def test_times_before_and_after_a_growth_are_restored_from_one_chain(tmp_path, prefix):
+    options, grown = (
+        (*OPTIONS, *prefix.options, "--archive-interval", "60"),
+        ("--partitions=3", "--message-partitions=1"),
+    )
+
+    def start_everywhere():
+        node.wait_until(lambda: node.status()["open_partitions"] == 3)
+        return {node.create() for _ in range(3)}
+
+    with NodeProcess(tmp_path / "data", *options, program=PATIENT_AT_STOP) as node, ViewClient(node.port) as client:
+        node.wait_until(prefix.points)
+        node.deploy()
+        finish_order(client)
+        early, early_past, before = {node.create()}, read_past(client), note_time()
+        restart(node, *options, *grown)
+        late, late_past, after = start_everywhere(), read_past(client), note_time()
+
+        restart(node, *OPTIONS, *prefix.restoring_time(after))
+        assert len({it["archive"]["chain"] for it in prefix.points()}) == 1
+        assert (read_past(client), node.waiting_instances()) == (late_past, early | late)
+
+        restart(node, *OPTIONS, *grown, *prefix.restoring_time(before, 2))
+        assert (read_past(client), node.waiting_instances()) == (early_past, early)
+        assert all(new > old + 1000 for new, old in zip(sorted(start_everywhere()), sorted(late), strict=True))
+        assert "ERROR" not in node.errors

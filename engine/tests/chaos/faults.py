@@ -71,6 +71,20 @@ class Faults:
     def kill_all_machines(self, _):
         self._restart(NODES, with_log_servers=True)
 
+    def grow(self, _):
+        """Add three partitions, with kills while their logs are created and while they are added."""
+        cluster = self._cluster
+        cluster.wait_until_healthy()
+        before = cluster.partitions
+        cluster.raise_partitions(before + 3)
+        for node_id in NODES:
+            self.kill_machine(node_id)
+            self._last(_SHORT_SECONDS)
+        cluster.wait_until(lambda: cluster.nodes[0].status()["open_partitions"] > before)
+        self.kill_all_machines(None)
+        cluster.wait_until_grown()
+        self._workload.wait_for_progress()
+
     def pause_node(self, node_id):
         self._pause([psutil.Process(self._cluster.nodes[node_id].process.pid)])
 

@@ -21,11 +21,20 @@ def run(folder, *arguments):
 
 @pytest.mark.timeout(1200)
 def test_one_fault_of_most_kinds(tmp_path):
-    kills = ["kill_node", "kill_log_server", "kill_machine", "kill_all_machines"]
+    # A growth kills each machine, and then all at once.
+    kills = ["kill_node", "kill_log_server", "grow"]
     run(tmp_path, *kills, "pause_node", "cut_one_way", "delay_packets", "fill_disk", "set_clock_ahead")
 
 
 @pytest.mark.chaos
 @pytest.mark.timeout(4 * 3600)
 def test_random_faults_until_a_thousand_kills(tmp_path):
-    run(tmp_path, "--view", "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "1000")
+    run(
+        tmp_path,
+        "grow",
+        "--view",
+        "--seed",
+        os.environ.get("SEED") or "1",
+        "--kills",
+        os.environ.get("KILLS") or "1000",
+    )

@@ -123,6 +123,14 @@ class Cluster(ObservedCluster):
             self.launch(node_id, program=program)
         self.wait_until_healthy()
 
+    def raise_partitions(self, partitions):
+        """Change the settings of each node's next start."""
+        self.layout += ("--partitions", str(partitions), "--message-partitions", self.layout[1])
+        self.partitions = partitions
+
+    def wait_until_grown(self):
+        self.wait_until(lambda: {it.status()["open_partitions"] for it in self.running.values()} == {self.partitions})
+
     def stop_all(self):
         running = self.running
         for node in running.values():

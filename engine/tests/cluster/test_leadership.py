@@ -4,6 +4,7 @@ import pytest
 from flowplane_engine.cluster.heartbeats import DEAD_TICKS, Heartbeat, Peers, ReplicaReport
 from flowplane_engine.cluster.leadership import Leadership
 from flowplane_engine.storage.layout import Layout
+from msgspec.structs import replace
 
 LAYOUT = Layout(partitions=4, replicas=3)
 
@@ -81,3 +82,13 @@ def test_a_node_is_dead_after_some_ticks_without_a_heartbeat():
 
     assert peers.tick() == [node(1)]
     assert list(peers.alive) == [2]
+
+
+def test_growth_and_balancing_wait_until_all_nodes_run_the_same_partitions():
+    earlier = replace(node(2), replicas={1: node(2).replicas[1]})
+    nodes = [node(0, [1, 2, 3, 4]), node(1)]
+
+    mixed = Leadership(LAYOUT, [*nodes, earlier])
+
+    assert (mixed.common_partitions, mixed.choose_handover(0), mixed.find_truncation(4)) == (1, None, 0)
+    assert [Leadership(LAYOUT, [*nodes, node(it)]).common_partitions for it in (2, 3)] == [4, 0]

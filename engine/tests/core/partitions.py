@@ -22,8 +22,8 @@ def key_at(home, partitions=3, skip=0):
 class Partitions:
     """Each has a leader, its records, and a follower that has read them."""
 
-    def __init__(self, *files, partitions=3):
-        self.ids = range(1, partitions + 1)
+    def __init__(self, *files, partitions=3, spare=0):
+        self.ids = range(1, partitions + spare + 1)
         self.leaders = {it: Engine(State(it, partitions)) for it in self.ids}
         self.followers = {it: Replay(None, it, partitions) for it in self.ids}
         self.records = {it: [] for it in self.ids}
@@ -55,6 +55,8 @@ class Partitions:
     def carry(self, sender, receiver, commits=True):
         """Carry all requests on the sender's disk, including those that have arrived before."""
         source = self.followers[sender].engine.state
+        if receiver not in source.outboxes or sender not in self.leaders[receiver].state.outboxes:
+            return
         outbox = source.outboxes[receiver]
         self.do(receiver, "confirm_delivery", sender, source.received[receiver], commits=False)
         self.do(receiver, "receive", sender, outbox.read(0, outbox.sent), commits=commits)
@@ -75,7 +77,7 @@ class Partitions:
         return self.do(partition, "create_instance", process_id, json.dumps(variables or {}).encode(), **options).key
 
     def publish(self, name, key, variables=None, ttl=0, **options):
-        home = partition_of_message(key, len(self.ids))
+        home = partition_of_message(key, self.leaders[1].state.message_partitions)
         self.do(home, "publish_message", name, key, json.dumps(variables or {}).encode(), ttl * 1000, **options)
 
     def wait(self, seconds):

@@ -276,3 +276,33 @@ def test_logs_that_were_read_at_different_times_are_restored_to_a_state_that_fit
         restored.crash(partition)
 
     assert deliver_the_rest(restored, orders, published) == acknowledged
+
+
+@pytest.mark.parametrize("seed", seeds(20))
+@pytest.mark.parametrize("first", [1, 3])
+def test_added_partitions_get_the_definitions_and_messages_keep_their_homes(first, seed):
+    listener = process(start(), catch("wait", signal("go")), service_task("send"), end(), process_id="listener")
+    cluster, random = Partitions(RECEIVE, partitions=first, spare=3), Random(seed)
+    keys = [cluster.start(random.randint(1, first), {"order": f"early-{it}"}) for it in range(6)]
+    cluster.do(1, "set_limits", {"chain_steps": 77_000})
+    for partition in cluster.ids:
+        cluster.publish("paid", f"late-{partition}", ttl=60)
+
+    for version in range(3):
+        cluster.do(1, "add_partition")
+        cluster.do(1, "deploy", [("model.bpmn", listener + b" " * version)])
+        for _ in range(30):
+            cluster.carry(*random.sample(cluster.ids, 2), commits=random.random() < 0.5)
+            cluster.crash(random.choice(cluster.ids))
+        cluster.settle()
+
+    for partition in cluster.ids:
+        keys += cluster.start(partition, {"order": f"late-{partition}"}), cluster.start(partition, None, "listener")
+    for number in range(6):
+        cluster.publish("paid", f"early-{number}")
+    cluster.do(random.choice(cluster.ids), "broadcast_signal", "go")
+    cluster.settle()
+    assert sorted(key for key, _ in cluster.jobs("send")) == sorted(keys)
+    states = [engine.state for engine in cluster.leaders.values()]
+    found = {(it.partitions, it.format, it.latest["listener"].version, it.controls.chain_steps) for it in states}
+    assert found == {(first + 3, 5, 3, 77_000)}

@@ -9,6 +9,7 @@ import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.listings import count_instances
 from flowplane_engine.core.page_rows import PagesFailed
+from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.page_export import export
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.snapshots import SnapshotFolder
@@ -21,7 +22,7 @@ class Partition:
 
     def __init__(self, folder):
         self.snapshots, self.file = SnapshotFolder(folder), folder / "pages/pages.db"
-        self.paging = Paging(self.snapshots, 1, 1, 80_000)
+        self.paging = Paging(self.snapshots, 1, Layout(), 80_000)
         self.restart()
         self.engine.deploy([("model.bpmn", ONE_TASK)])
         self.start(100)

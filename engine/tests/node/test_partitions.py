@@ -54,14 +54,26 @@ def test_a_salvaged_partition_gets_the_processes_and_subscriptions_of_the_others
     assert node.waiting_instances() == {key for key in orders if partition_of_key(key) != 2}
 
 
-def test_the_number_of_partitions_cannot_change(node):
+def test_partitions_are_added_only_on_purpose_and_never_removed(node):
+    node.deploy(RECEIVE)
+    keys = [node.create({"order": f"order-{number}"}) for number in range(3)]
     node.stop()
-    node.options = ()
+    for node.options in ((), ("--partitions", "30")):
+        status, line = node.fail_to_start()
+        assert (status, "belongs to a single node, with --partitions 3" in line) == (2, True)
 
-    status, line = node.fail_to_start()
+    node.options = "--partitions", "5", "--message-partitions", "3"
+    node.start()
+    node.wait_until(lambda: node.status()["open_partitions"] == 5)
+    keys += [node.create({"order": f"order-{number}"}) for number in range(3, 8)]
+    node.kill()
+    node.options = "--partitions", "3"
+    node.start()
 
-    assert status == 2
-    assert "belongs to a single node, with --partitions 3" in line
+    for number in range(8):
+        node.gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey=f"order-{number}"))
+    assert node.waiting_instances() == set(keys)
+    assert (set(map(partition_of_key, keys)), node.status()["format"]) == ({1, 2, 3, 4, 5}, 5)
 
 
 def test_nodes_can_share_a_port(tmp_path):

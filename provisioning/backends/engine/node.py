@@ -35,6 +35,7 @@ EXITS = {
     11: ("backup_unusable", "the backup is missing from the store, damaged, or from a later release"),
     12: ("data_not_kept", "its data is newer than requested, and the earlier data was not kept"),
     13: ("out_of_memory", "its data does not fit into its memory"),
+    14: ("partitions_added", "the cluster has more partitions, which the node runs from its next start"),
 }
 _RESTORE_EXITS = frozenset({10, 11, 12})
 
