@@ -190,6 +190,9 @@ def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> A
         return Wait(StepKind.AWAIT_HEALTHY)
     if surplus := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
         return RetireNodes(surplus)
+    # Only now, because a surplus node that runs fewer partitions keeps the added ones closed.
+    if 0 < observed.open_partitions < desired.size.partitions:
+        return Wait(StepKind.AWAIT_HEALTHY)
     if desired.backup is not None and observed.backup is not TaskState.DONE:
         return Wait(StepKind.TAKE_BACKUP) if observed.backup is TaskState.RUNNING else TakeBackup()
     return DiscardPrevious() if observed.keeps_previous else None
@@ -248,7 +251,8 @@ def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> b
     if not outdated:
         return False
     others = {node.release for node in outdated} - {desired.release.version}
-    return desired.size.replication_factor == 1 or not others <= set(desired.release.rolls_from)
+    is_single = desired.size.replication_factor == 1 or any(node.is_single for node in outdated)
+    return is_single or not others <= set(desired.release.rolls_from)
 
 
 def _is_rolling(desired: DesiredCluster, nodes: list[ObservedNode]) -> bool:
@@ -333,7 +337,7 @@ def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedClust
         case StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART:
             nodes = [_as_stopped(node) if node.stopping else node for node in observed.nodes]
             healthy = tuple(replace(node, healthy=node.running, responds=node.running) for node in nodes)
-            return replace(observed, nodes=healthy, available=True)
+            return replace(observed, nodes=healthy, available=True, open_partitions=desired.size.partitions)
         case StepKind.TAKE_BACKUP:
             return replace(observed, backup=TaskState.DONE)
         case StepKind.DISCARD_PREVIOUS:

@@ -33,6 +33,7 @@ class Feature(Enum):
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
+    GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +79,14 @@ TABLE = (
         "1.7.0",
         EngineKind.OWN,
         data_format=5,
-        adds=(Feature.LIMITS, Feature.ARCHIVE_STATUS, Feature.SEALED_SETTINGS, Feature.KEPT_HISTORY, Feature.ERASURES),
+        adds=(
+            Feature.LIMITS,
+            Feature.ARCHIVE_STATUS,
+            Feature.SEALED_SETTINGS,
+            Feature.KEPT_HISTORY,
+            Feature.ERASURES,
+            Feature.GROWTH,
+        ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )

@@ -72,8 +72,7 @@ class DesiredSize:
     """Resources and layout of one cluster.
 
     The capacity check reserves `memory_mib` for each node, and requires `disk_mib` to be free before it starts. The
-    engine ignores `heap_mib`, but running nodes' digests contain it. Partitions and replication are fixed at creation.
-    The number of nodes can change, but cannot fall below the replication factor.
+    engine ignores `heap_mib`, but running nodes' digests contain it. `layouts` says how a layout can change.
     """
 
     nodes: int
@@ -118,6 +117,7 @@ class DesiredCluster:
         manifest: the cluster's names and ids in Flowplane's database. It is stored next to the engine, so that a
             cluster whose row was lost can be found and adopted. A change restarts nothing.
         archives_log: the engine copies its log to the backup store, for a restore to a point in time.
+        message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
     """
 
     cluster_id: UUID
@@ -133,6 +133,7 @@ class DesiredCluster:
     manifest: Mapping[str, str] = field(default_factory=dict)
     requires_data: bool = False
     archives_log: bool = False
+    message_partitions: int = 0
 
     @property
     def digest(self) -> str:
@@ -184,6 +185,7 @@ class ObservedNode:
         running: its process or pod is running.
         stopping: a stop was requested `stopping_seconds` ago, and it has not exited yet.
         digest, release: the values it was last started with; "" if it never started.
+        is_single: it was last started without replicas, so no other node can run beside it.
         responds: its management interface responds.
         healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
@@ -198,6 +200,7 @@ class ObservedNode:
     release: str = ""
     responds: bool = False
     healthy: bool = False
+    is_single: bool = False
     has_desired_data: bool = True
     lacks_memory: bool = False
 
@@ -222,6 +225,7 @@ class ObservedCluster:
             it, so it names objects and fields but never their values.
         available: the engine reports that every partition has a leader and is healthy.
         healthy_partitions: the number of such partitions.
+        open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
         release: the region's progress in preparing the desired release.
         release_detail: a progress or error message for `release`.
@@ -251,6 +255,7 @@ class ObservedCluster:
     drift: str = ""
     available: bool = False
     healthy_partitions: int = 0
+    open_partitions: int = 0
     client_failure: str = ""
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
@@ -300,7 +305,7 @@ class ClusterRequest:
     """A request to create a cluster. An empty `release` means the channel's default.
 
     Without a `region`, the service chooses one that has all `labels`, preferring the backup's region if there is a
-    backup. `from_backup` clones another cluster's data. That needs the same partition count and a compatible release.
+    backup. `from_backup` clones another cluster's data. That needs at least its partitions and a compatible release.
     """
 
     name: str

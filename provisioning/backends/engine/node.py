@@ -134,6 +134,7 @@ class NodeReport:
         healthy_partitions: how many partitions accept commands, as far as this node can see.
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
+        partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
     """
 
     status: NodeStatus
@@ -141,6 +142,12 @@ class NodeReport:
     healthy_partitions: int = 0
     archive_failure: str = ""
     attention: int | None = None
+    partitions: int = 0
+    open_partitions: int = 0
+
+    def has_all_leaders(self, desired_partitions: int) -> bool:
+        """Return whether all its partitions accept commands. While a cluster grows, it may run fewer than desired."""
+        return self.healthy_partitions >= (self.partitions or desired_partitions)
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,7 +177,15 @@ class Node:
             number = body.get("attention")
             attention = number if type(number) is int and 0 <= number <= _MAX_ATTENTION else None
             keeps_previous = body.get("keeps_previous") is True
-            return NodeReport(status, keeps_previous, healthy_partitions, archive_failure, attention)
+            return NodeReport(
+                status,
+                keeps_previous,
+                healthy_partitions,
+                archive_failure,
+                attention,
+                partitions=len(body.get("partitions", ())),
+                open_partitions=int(body.get("open_partitions", 0)),
+            )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
 
