@@ -1,4 +1,4 @@
-"""Locks the data folder at startup and activates the requested data for a restore, upgrade or rollback."""
+"""Locks the data folder at startup and prepares its data for a restore, upgrade, conversion or rollback."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 from flowplane_engine import __version__
 from flowplane_engine.contract.documents import Mark
 from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Generation
+from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
+from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import DataVersions, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -39,9 +41,34 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             _forget_unreadable_origin(folder, versions)
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
+        _undo_unwanted_conversion(folder)
         if versions.current.release != __version__:
             _change_release(folder, versions, settings)
+        if settings.is_from_single_node:
+            _convert(folder, versions, settings)
         folder.open()
+
+
+def _undo_unwanted_conversion(folder: DataFolder) -> None:
+    """One that was interrupted is undone too, and then begins again."""
+    if (conversion := Conversion(folder.path)).step == "waiting":
+        found = Layout.read(folder.path)
+        if not found.is_cluster or found.original != folder.layout.original:
+            conversion.undo()
+            logger.info("conversion_undone")
+
+
+def _convert(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    """Only the number of log servers may differ. `DataFolder.open` refuses anything else."""
+    folder.check_format()
+    found = Layout.read(folder.path)
+    converted = replace(found, replicas=folder.layout.replicas)
+    if not found.is_cluster and converted.original == folder.layout.original:
+        import uvloop  # noqa: PLC0415
+
+        from flowplane_engine.app.conversion import convert  # noqa: PLC0415
+
+        uvloop.run(convert(versions, settings, found, converted))
 
 
 def _forget_unreadable_origin(folder: DataFolder, versions: DataVersions) -> None:

@@ -82,6 +82,7 @@ class NodeStatus:
             "disk_free_bytes": node.capacity.disk.free_bytes,
             "memory_bytes": node.capacity.memory_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
+            "conversion": self._versions.conversion_step,
             "keeps_previous": self._versions.keeps_previous,
             **self._archiver.describe(),
             **self._view.describe(),

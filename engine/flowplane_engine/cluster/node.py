@@ -14,6 +14,7 @@ from flowplane_engine.cluster import heartbeats
 from flowplane_engine.cluster.calls import PeerCalls
 from flowplane_engine.cluster.common_time import CommonTime
 from flowplane_engine.cluster.connection import ClusterConnection
+from flowplane_engine.cluster.first_logs import create_first_logs
 from flowplane_engine.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
 from flowplane_engine.cluster.identity import ClusterIdentity
 from flowplane_engine.cluster.leadership import Leadership
@@ -88,6 +89,7 @@ class ClusterNode(Node):
         self._vacant_since: dict[int, float] = {}
         self._connected_ticks = 0
         self._has_news = asyncio.Event()
+        self._replicas_may_run = asyncio.Event()
         for replica in replicas.values():
             replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
             replica.partition.room.find_common_format = lambda: self._leadership.common_format
@@ -194,6 +196,7 @@ class ClusterNode(Node):
         self._is_stopping = True
         for replica in self.replicas.values():
             replica.stop()
+        self._replicas_may_run.set()
         self._has_news.set()
 
     async def run(self) -> None:
@@ -218,7 +221,7 @@ class ClusterNode(Node):
         if self._server is not None:
             endless.append(self._server.keep_running())
         endless.append(self._connection.stay_connected(_OWN_SERVER_ATTEMPTS if self._server else 0))
-        replicas = [asyncio.create_task(replica.run()) for replica in self.replicas.values()]
+        replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
         tasks = {*replicas, *map(asyncio.create_task, endless)}
         try:
             while not tasks.isdisjoint(replicas):
@@ -233,6 +236,10 @@ class ClusterNode(Node):
                 replica_task.cancel()
             await cancel_all(tasks.difference(replicas))
             await asyncio.wait(replicas)
+
+    async def _run_replica(self, replica: ClusterReplica) -> None:
+        await self._replicas_may_run.wait()
+        await replica.run()
 
     # Heartbeats -------------------------------------------------------------------------------------------------------
 
@@ -339,6 +346,8 @@ class ClusterNode(Node):
     # The logs ---------------------------------------------------------------------------------------------------------
 
     async def _check_logs(self) -> None:
+        await create_first_logs(self._folder, self.replicas.values(), self._peers)
+        self._replicas_may_run.set()
         while True:
             await asyncio.gather(*map(self._check_log, self.replicas.values()))
             if self._server is not None:

@@ -79,6 +79,7 @@ class Settings:
     archive_interval_seconds: int
     origin: Origin | None
     requires_data: bool
+    is_from_single_node: bool
     salvage: bool
     sealing_keys: tuple[str, ...] = field(repr=False)
 
@@ -152,6 +153,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", "what the --data-epoch timeline starts from", type=_parse_backup)
     add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_number)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
+    add("from-single-node", "yes|no", "node 0 makes a single node's data the cluster's", type=_parse_yes, default="no")
     parser.add_argument(
         "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
@@ -174,6 +176,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     if (message_partitions := args.message_partitions or 0) > args.partitions:
         parser.error("--message-partitions cannot be more than --partitions")
     cluster, store = _read_cluster(parser, args, environment), _read_store(parser, args, environment)
+    if args.from_single_node and not (cluster and args.require_data):
+        parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
     return Settings(
         data=args.data,
         layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id, message_partitions),
@@ -198,6 +202,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
         requires_data=args.require_data,
+        is_from_single_node=args.from_single_node,
         salvage=args.salvage,
         sealing_keys=_read_sealing_keys(environment, store, cluster),
     )

@@ -88,8 +88,9 @@ class DataFolder:
         if (self.path / "format").exists() and (found := Layout.read(self.path)).original != self.layout.original:
             raise CannotRun(
                 Problem.INVALID_SETTING,
-                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. To move "
-                "data to another number of log servers, restore a backup. To add partitions, which cannot be undone, "
+                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. A single "
+                "node becomes node 0 with --from-single-node yes. Once a cluster has formed, only the restore of a "
+                "backup changes its number of log servers. To add partitions, which cannot be undone, "
                 f"also give --message-partitions {found.message_partitions}.",
             )
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from flowplane_engine import __version__
+from flowplane_engine.storage.conversion import CONVERSION_FOLDER, Conversion
 from flowplane_engine.storage.folder import UNPROVEN
 from flowplane_engine.storage.layout import LAYOUT_FILE
 from flowplane_engine.storage.snapshots import PAGES
@@ -38,6 +39,7 @@ _ENTRIES: Final = (
     "log",
     "snapshots",
     UNPROVEN,
+    CONVERSION_FOLDER,
     INHERITED_FILE,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
@@ -134,6 +136,11 @@ class DataVersions:
     def inherited_usage(self) -> HourlyCounts | None:
         """The started instances that the current data got from its backup, or None if they are unknown."""
         return read_inherited(self._path, self.current.timeline)
+
+    @property
+    def conversion_step(self) -> str:
+        """See `Conversion.step`."""
+        return Conversion(self._path).step
 
     @property
     def is_empty(self) -> bool:
