@@ -84,8 +84,8 @@ INSTALLED_APPS = [
     "django.contrib.messages",
     "django.contrib.staticfiles",
     "django.contrib.postgres",
+    "console",  # before the admin and allauth: its templates override theirs
     "config.web.admin.OperatorAdminConfig",
-    "console",  # before allauth: its templates override allauth's
     "allauth",
     "allauth.account",
     "allauth.mfa",
@@ -344,5 +344,6 @@ USE_TZ = True
 TIME_ZONE = "UTC"
 LANGUAGE_CODE = "en"
 USE_I18N = False
+FORMAT_MODULE_PATH = "config.web.formats"
 
 env.refuse_unknown()

@@ -62,7 +62,8 @@ class Organization(models.Model):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     def __str__(self) -> str:
-        return self.name
+        # For operators, who see organizations of the same name. Members read `name`.
+        return f"{self.name} ({str(self.pk)[:6]})"
 
 
 class OwnedByOrganization(models.Model):

@@ -18,6 +18,7 @@ from django.http.response import HttpResponseBase
 from django.template.response import SimpleTemplateResponse, TemplateResponse
 from django.urls import URLPattern, URLResolver, path, reverse
 
+from config.web.operator_tabs import build_tabs
 from tenants.auth import second_factor
 from tenants.scoping import as_system
 
@@ -27,13 +28,13 @@ _PERMISSION_KEY = "flowplane.may_operate"
 
 
 class OperatorSite(AdminSite):
-    """Django's admin site with Flowplane's branding."""
+    """Django's admin site in the console's frame."""
 
     site_header = "Flowplane operators"
     site_title = "Flowplane"
-    index_title = "Fleet"
+    index_title = "Overview"
     index_template = "admin/fleet.html"
-    enable_nav_sidebar = True
+    enable_nav_sidebar = False
 
     def index(self, request: HttpRequest, extra_context: dict[str, Any] | None = None) -> TemplateResponse:
         """Show what needs attention."""
@@ -55,7 +56,18 @@ class OperatorSite(AdminSite):
     def each_context(self, request: HttpRequest) -> dict[str, Any]:
         """Link to the console only for members: it would ask any other operator to create an organization."""
         is_member = request.user.is_authenticated and request.user.memberships.exists()
-        return super().each_context(request) | {"site_url": self.site_url if is_member else None}
+        tabs = build_tabs(self, request) if self.has_permission(request) else {}
+        return super().each_context(request) | tabs | {"site_url": self.site_url if is_member else None}
+
+    def get_app_list(self, request: HttpRequest, app_label: str | None = None) -> list[Any]:
+        """List models only on an app's own page. Django would build the list for every page."""
+        return super().get_app_list(request, app_label) if app_label else []
+
+    def autocomplete_view(self, request: HttpRequest) -> Any:
+        """Return the choices of a search field."""
+        from tenants.admin.choices import ChoicesView  # noqa: PLC0415 - as above
+
+        return ChoicesView.as_view(admin_site=self)(request)
 
     def has_permission(self, request: HttpRequest) -> bool:
         """Allow only operators, and only with their second factor."""

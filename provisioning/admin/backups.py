@@ -23,8 +23,14 @@ class BackupAdmin(OperatorAdmin):
         "as_of",
         "verified_at",
     )
-    list_filter = ("state", "reason", ("verified_at", admin.EmptyFieldListFilter), "cluster__region", "release")
+    list_filter = (
+        "state",
+        "reason",
+        ("verified_at", admin.EmptyFieldListFilter),
+        "cluster__region",
+        "release",
+        "created_at",
+    )
     search_fields = ("id", "number", "cluster__name", "cluster__id", "organization__name")
     list_select_related = ("cluster", "organization", "release")
-    date_hierarchy = "created_at"
     ordering = ("-created_at",)

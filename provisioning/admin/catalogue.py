@@ -8,8 +8,8 @@ from typing import Any, ClassVar
 
 from django.contrib import admin, messages
 from django.db import transaction
-from django.db.models import F, Model, Q, QuerySet
-from django.forms import ModelForm
+from django.db.models import F, ManyToManyField, Model, Q, QuerySet
+from django.forms import CheckboxSelectMultiple, ModelForm
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import redirect
 from django.template.response import TemplateResponse
@@ -252,7 +252,7 @@ class ChannelAdmin(CatalogueAdmin):
     form = ChannelForm
     list_display = ("name", "slug", "default_release")
     list_select_related = ("default_release",)
-    filter_horizontal = ("releases",)
+    formfield_overrides: ClassVar = {ManyToManyField: {"widget": CheckboxSelectMultiple}}
 
     def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
         """Name the channel's clusters, and the regions that lack its default or an added release."""

@@ -26,6 +26,7 @@ from provisioning.domain.placement import format_minute
 from provisioning.models import Operation, OperationStep
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
+from tenants.admin.lists import RecentValuesFilter
 from tenants.roles import Permission
 
 
@@ -56,10 +57,9 @@ class OperationAdmin(OperatorAdmin):
     """Operations and their results. Each row has a `view` attribute with the details that the console shows."""
 
     list_display = ("__str__", "organization", "verdict", "age", "waits_for")
-    list_filter = (UnfinishedFilter, "state", "kind", "error_code")
-    search_fields = ("id", "cluster__name", "cluster__id", "organization__name", "actor_label")
+    list_filter = (UnfinishedFilter, "state", "kind", ("error_code", RecentValuesFilter), "created_at")
+    search_fields = ("id", "cluster__name", "cluster__id", "organization__name", "actor_label", "error_code")
     list_select_related = ("cluster", "organization")
-    date_hierarchy = "created_at"
     fields = readonly_fields = (
         "id",
         "cluster",

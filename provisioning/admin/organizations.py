@@ -8,23 +8,27 @@ from django.contrib import admin
 from django.db.models import OuterRef, QuerySet, Subquery
 from django.db.models.functions import Coalesce
 from django.http import HttpRequest
+from django.urls import reverse
+from django.utils.html import format_html_join
 from django.utils.safestring import SafeString
+from django.utils.text import capfirst
 
 from billing.entitlements import plan_of
+from billing.models import Invoice, LimitException, Subscription
 from provisioning.admin.usage import ALLOTTED, format_gib
-from provisioning.models import Cluster
+from provisioning.models import Cluster, Operation
 from provisioning.selectors.quota import measure_quota
 from tenants.admin import people
-from tenants.admin.display import link, list_of
-from tenants.models import Organization
+from tenants.admin.display import link, list_of, page_of
+from tenants.models import AuditEvent, Credential, Organization
 
 
 @admin.register(Organization)
 class OrganizationUsageAdmin(people.OrganizationAdmin):
     """Adds cluster totals, which the `tenants` app cannot import."""
 
-    list_display = ("name", "members", "clusters", "memory", "disk", "created_at")
-    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits")
+    list_display = ("label", "owner", "members", "clusters", "memory", "disk", "created_at")
+    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "related")
     fields = ("name", *readonly_fields)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
@@ -33,6 +37,23 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
         sums = {name: Coalesce(Subquery(own.annotate(sum=total).values("sum")), 0) for name, total in ALLOTTED.items()}
         rows: QuerySet[Organization] = super().get_queryset(request).annotate(**sums)
         return rows
+
+    @admin.display(description="name", ordering="name")
+    def label(self, row: Organization) -> str:
+        """Return the name with the start of the id."""
+        return str(row)
+
+    @admin.display(description="see also")
+    def related(self, row: Organization) -> SafeString:
+        """Return links to the organization's rows on other pages, and to the form that changes its limits."""
+        exception = LimitException.objects.filter(organization=row).first()
+        new = f"{reverse('admin:billing_limitexception_add')}?organization={row.pk}"
+        links = [link(page_of(exception) if exception else new, "Limit exception")]
+        for model in (Subscription, Invoice, Operation, Credential, AuditEvent):
+            links.append(
+                link(list_of(model, organization__id__exact=row.pk), capfirst(model._meta.verbose_name_plural))
+            )
+        return format_html_join(" · ", "{}", zip(links))
 
     @admin.display(ordering="cluster_count")
     def clusters(self, row: Any) -> SafeString:

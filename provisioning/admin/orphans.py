@@ -107,7 +107,7 @@ class OrphanAdmin(OperatorAdmin):
 
         def action(entry: Orphan) -> str:
             row = orphans.adopt(actor=operator_of(request), orphan_id=entry.pk)
-            message = f"“{row.name}” belongs to {row.organization} again. Its credentials must be recreated."
+            message = f"“{row.name}” belongs to {row.organization.name} again. Its credentials must be recreated."
             messages.success(request, message)
             return reverse("admin:provisioning_cluster_change", args=[row.pk])
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from django.contrib import admin, messages
 from django.contrib.admin.utils import unquote
-from django.db.models import PROTECT, Field, ManyToOneRel, Model, QuerySet
-from django.forms import Form, ModelForm
+from django.db.models import PROTECT, DateField, DateTimeField, Field, ManyToOneRel, Model, QuerySet
+from django.forms import DateInput, Form, ModelForm, SplitDateTimeWidget
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect
 from django.template.response import TemplateResponse
@@ -19,6 +19,7 @@ from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.admin.display import page_of
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
+from tenants.admin.lists import LookaheadPaginator
 from tenants.auth import request_id_of, source_address_of
 
 if TYPE_CHECKING:
@@ -61,9 +62,22 @@ class OperatorAdmin(ModelAdmin):
     actions = None
 
     delete_confirmation_template = "admin/confirm_deletion.html"
+    # The browser's own pickers replace Django's scripts.
+    formfield_overrides: ClassVar = {
+        DateField: {"widget": DateInput({"type": "date"})},
+        DateTimeField: {
+            "widget": SplitDateTimeWidget(
+                date_attrs={"type": "date", "aria-label": "Date"},
+                time_attrs={"type": "time", "step": "1", "aria-label": "Time in UTC"},
+            )
+        },
+    }
 
-    class Media:
-        css: ClassVar = {"all": ("operator/operator.css",)}
+    def get_paginator(self, request: HttpRequest, queryset: Any, per_page: int, *_: Any, **__: Any) -> Any:
+        """Page through a list without counting all of its rows. A search field's choices name their page otherwise."""
+        if "field_name" in request.GET:
+            return super().get_paginator(request, queryset, per_page)
+        return LookaheadPaginator(request, queryset, per_page)
 
     def has_module_permission(self, request: HttpRequest) -> bool:
         """Allow every operator."""

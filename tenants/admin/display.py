@@ -14,6 +14,8 @@ from django.utils.html import format_html
 from django.utils.http import urlencode
 from django.utils.safestring import SafeString
 
+_STATES = {"good": "runs", "warning": "waits", "bad": "stops", "neutral": ""}
+
 
 def page_of(row: Model) -> str:
     """Return the URL of a row's page."""
@@ -33,7 +35,7 @@ def link(url: str, text: object) -> SafeString:
 
 def badge(text: str, tone: str = "neutral") -> SafeString:
     """Return a status badge. The tone is good, warning, bad or neutral."""
-    return format_html('<span class="fp-badge fp-{}">{}</span>', tone, text)
+    return format_html('<span class="state {}">{}</span>', _STATES[tone], text)
 
 
 def yes_or_no(field: str, label: str) -> Callable[[Any, Model], str]:

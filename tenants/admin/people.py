@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any, ClassVar
+from typing import Any, ClassVar, cast
 from uuid import UUID
 
 from allauth.mfa.models import Authenticator
@@ -22,6 +22,7 @@ from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operat
 from tenants.admin.display import yes_or_no
 from tenants.admin.impact import Impact, on_one
 from tenants.models import Membership, Organization, User
+from tenants.roles import Role
 from tenants.services import accounts, organizations, support
 
 
@@ -43,7 +44,7 @@ class OrganizationAdmin(OperatorAdmin):
 
     ordering = ("name", "id")
     search_fields = ("name", "id")
-    date_hierarchy = "created_at"
+    list_filter = ("created_at",)
     inlines = (MembershipInline,)
     may_change = True
 
@@ -52,11 +53,16 @@ class OrganizationAdmin(OperatorAdmin):
         return on_one(row.pk)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
-        """Annotate each organization with its member count."""
+        """Annotate each organization with its member count and its owner's address."""
         members = Membership.objects.filter(organization=OuterRef("pk")).order_by().values("organization")
         count = members.annotate(count=Count("pk")).values("count")
         rows: QuerySet[Organization] = super().get_queryset(request)
-        return rows.annotate(member_count=Coalesce(Subquery(count), 0))
+        owner = members.filter(role=Role.OWNER).values("user__email")
+        return rows.annotate(member_count=Coalesce(Subquery(count), 0), owner_email=Subquery(owner))
+
+    def owner(self, row: Any) -> str | None:
+        """Return the owner's address."""
+        return cast(str | None, row.owner_email)
 
     @admin.display(ordering="member_count")
     def members(self, row: Organization) -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.contrib import admin
 
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline
+from tenants.admin.lists import RecentValuesFilter
 from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, OutgoingMail, SigningKey
 
 
@@ -42,10 +43,9 @@ class AuditEventAdmin(OperatorAdmin):
     """The audit trail, which is read-only even for operators."""
 
     list_display = ("at", "organization", "actor_kind", "actor_label", "action", "target_kind", "target_id")
-    list_filter = ("actor_kind", "target_kind", "action")
-    search_fields = ("actor_label", "target_id", "request_id", "organization__name")
+    list_filter = ("at", *((name, RecentValuesFilter) for name in ("actor_kind", "target_kind", "action")))
+    search_fields = ("actor_label", "action", "target_id", "request_id", "organization__name")
     list_select_related = ("organization",)
-    date_hierarchy = "at"
     ordering = ("-at", "-id")
 
 

@@ -83,7 +83,7 @@ def test_clusters_can_be_filtered_by_condition(site: WebClient, cluster: Cluster
     url = reverse("admin:provisioning_cluster_changelist")
     assert str(cluster.pk) in site.get(f"{url}?available=True").content.decode()
     assert str(cluster.pk) not in site.get(f"{url}?stalled=True").content.decode()
-    assert 'fp-good">Stalled: No' in page(site, "provisioning_cluster_change", cluster.pk)
+    assert 'runs">Stalled: No' in page(site, "provisioning_cluster_change", cluster.pk)
 
 
 def test_preview_shows_steps_without_executing_them(site: WebClient, cluster: Cluster, region: FakeRegion) -> None:

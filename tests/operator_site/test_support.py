@@ -115,10 +115,10 @@ def test_unlinking_an_operator_needs_a_superuser(site, operator):
 
 
 def test_sites_link_to_each_other_for_users_with_access_to_both(site, alice, browser):
-    assert "View site" not in page(site, "index")
+    assert "Open the console" not in page(site, "index")
     assert "/operator/" not in browser(alice).get(reverse("console:clusters")).text
     both = browser(make_person(is_staff=True))
-    assert "View site" in page(both, "index")
+    assert "Open the console" in page(both, "index")
     assert "/operator/" in both.get(reverse("console:clusters")).text
 
 
