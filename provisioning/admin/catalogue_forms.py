@@ -55,7 +55,8 @@ class SizeForm(AvailabilityForm):
 
     class Meta:
         help_texts: ClassVar = dict.fromkeys(
-            ("memory_mib", "disk_mib"), "Per node. Fixed while a cluster has this size: add another size instead."
+            ("memory_mib", "disk_mib", "cpu_millis"),
+            "Per node. Fixed while a cluster has this size: add another size instead.",
         )
 
     def clean(self) -> None:

@@ -9,9 +9,10 @@ import re
 from dataclasses import dataclass
 
 from provisioning.domain.releases import CURRENT_RELEASE
+from provisioning.domain.spec import DEFAULT_CPU_MILLIS
 
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
-# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
+# memory, disk or CPU. The limits here catch a value that was meant in another unit. `layouts` has the
 # engine's own rules.
 SIZE_RANGES = {
     "nodes": (1, 99),
@@ -19,6 +20,7 @@ SIZE_RANGES = {
     "replication_factor": (1, 99),
     "memory_mib": (256, 4 * 2**20),
     "disk_mib": (128, 32 * 2**20),
+    "cpu_millis": (10, 16_000),
 }
 VERSION = re.compile(r"((0|[1-9][0-9]*)\.){2}(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?")
 DNS_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
@@ -58,6 +60,7 @@ class SizeEntry:
     memory_mib: int
     disk_mib: int
     heap_mib: int = 0
+    cpu_millis: int = DEFAULT_CPU_MILLIS
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,10 +85,10 @@ CHANNELS = (
 # The disk decides how many instances can wait (docs/admin/performance.md).
 # `heap_mib` has no effect. Two sizes keep theirs, because their running nodes' digests contain it.
 SIZES = (
-    SizeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),
+    SizeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024, cpu_millis=100),
     SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
-    SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
-    SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+    SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480, cpu_millis=400),
+    SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192, cpu_millis=1000),
     # These two differ only in their nodes, so a resize between them restarts none.
     SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=640, disk_mib=1024),
     SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),

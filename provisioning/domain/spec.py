@@ -17,6 +17,8 @@ from provisioning.domain.releases import Feature, supports
 STOP_GRACE_SECONDS = 30.0
 # An engine that archives its log extends the archive this often.
 ARCHIVE_INTERVAL_SECONDS = 60
+# The CPU share of a node whose size names none, as in the engine's chart. Digests omit it, so it must never change.
+DEFAULT_CPU_MILLIS = 200
 
 
 class Lifecycle(StrEnum):
@@ -73,6 +75,7 @@ class DesiredSize:
 
     The capacity check reserves `memory_mib` for each node, and requires `disk_mib` to be free before it starts. The
     engine ignores `heap_mib`, but running nodes' digests contain it. `layouts` says how a layout can change.
+    `cpu_millis` is a node's weight while its machine is busy, and no limit.
     """
 
     nodes: int
@@ -81,6 +84,7 @@ class DesiredSize:
     memory_mib: int
     heap_mib: int
     disk_mib: int
+    cpu_millis: int = DEFAULT_CPU_MILLIS
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,7 +154,8 @@ class DesiredCluster:
         )
         gateway = "" if self.gateway is Gateway.EMBEDDED else f", {self.gateway.value!r}"
         archive = ", 'archive'" if self.archives_log else ""
-        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive})"
+        cpu = "" if size.cpu_millis == DEFAULT_CPU_MILLIS else f", cpu={size.cpu_millis}"
+        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive}{cpu})"
         return sha256(text.encode()).hexdigest()[:16]
 
     @property

@@ -11,7 +11,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.placement import LABEL, RegionCapacity
 from provisioning.domain.releases import is_managed
-from provisioning.domain.spec import Gateway
+from provisioning.domain.spec import DEFAULT_CPU_MILLIS, Gateway
 
 BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
 
@@ -98,6 +98,9 @@ class Size(models.Model):
     replication_factor = models.PositiveSmallIntegerField()
     memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
     disk_mib = models.PositiveIntegerField(verbose_name="disk in MiB")
+    cpu_millis = models.PositiveIntegerField(
+        default=DEFAULT_CPU_MILLIS, db_default=DEFAULT_CPU_MILLIS, verbose_name="CPU share in millicores"
+    )
     # These two have no effect. Running nodes' digests contain them, so a change would restart those nodes.
     heap_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     gateway = models.CharField(
@@ -114,6 +117,11 @@ class Size(models.Model):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def cpu_cores(self) -> float:
+        """A node's CPU share in cores."""
+        return self.cpu_millis / 1000
 
     @property
     def total_memory_mib(self) -> int:

@@ -61,6 +61,7 @@ def desired_of(
             memory_mib=row.size.memory_mib,
             heap_mib=row.size.heap_mib,
             disk_mib=row.size.disk_mib,
+            cpu_millis=row.size.cpu_millis,
         ),
         audience=row.audience.value,
         host_name=host_name_of(row),

@@ -27,6 +27,7 @@ def test_sizes_are_a_table_of_figures(browser, alice):
     rows = size_rows(text_of(browser(alice), page("cluster_new")))
     assert rows["Resilient plus"][:3] == ["Keeps running if a node fails", "5", "3"]
     assert rows["Small"][:3] == ["Stops while a node restarts", "1", "1"]
+    assert (rows["Micro"][5], rows["Small"][5]) == ("0.1", "0.2")
 
 
 def test_a_healthy_cluster_shows_its_layout_and_no_conditions(browser, alice, orders):

@@ -28,6 +28,7 @@ GOOD = {
         "replication_factor": 1,
         "memory_mib": 256,
         "disk_mib": 128,
+        "cpu_millis": 10,
     },
     Release: {
         "version": f"{patch_release(7)}-rc.1",
@@ -52,6 +53,7 @@ BAD = {
         "replication_factor": [0, 2, 5],
         "memory_mib": [255, 2**30],
         "disk_mib": [127],
+        "cpu_millis": [9],
     },
     Release: {
         "version": ["latest", "8.6.0", "1.2.7rc1", "1.2.07", ""],

@@ -112,7 +112,14 @@ def test_a_completed_or_cancelled_resize_is_final(alice, cluster):
 
 def test_the_database_refuses_to_change_a_row_under_its_clusters(alice, cluster):
     resize(alice, cluster, "micro")
-    edits = {"memory_mib": 38400, "disk_mib": 9999, "heap_mib": 1, "nodes": 3, "gateway": "standalone"}
+    edits = {
+        "memory_mib": 38400,
+        "disk_mib": 9999,
+        "heap_mib": 1,
+        "cpu_millis": 10,
+        "nodes": 3,
+        "gateway": "standalone",
+    }
     for slug in ("small", "micro"):
         for name, value in edits.items():
             with pytest.raises(IntegrityError, match="Clusters use the size"), transaction.atomic():

@@ -71,6 +71,7 @@ class PlanTypeSchema(ResponseSchema):
     replication_factor = serializers.IntegerField(source="row.replication_factor")
     memory_mib = serializers.IntegerField(source="row.memory_mib")
     disk_mib = serializers.IntegerField(source="row.disk_mib")
+    cpu_millis = serializers.IntegerField(source="row.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")
     gateway = serializers.ChoiceField(
         choices=[item.value for item in Gateway],
         help_text="Always embedded: every node serves clients.",

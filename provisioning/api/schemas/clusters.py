@@ -47,6 +47,7 @@ class SizeSchema(ResponseSchema):
     replication_factor = serializers.IntegerField(source="size.replication_factor")
     memory_mib = serializers.IntegerField(source="size.memory_mib")
     disk_mib = serializers.IntegerField(source="size.disk_mib")
+    cpu_millis = serializers.IntegerField(source="size.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")
 
 
 class ProofSchema(ResponseSchema):

@@ -20,6 +20,7 @@ from typing import Any
 from uuid import UUID
 
 import yaml
+from kubernetes.utils import parse_quantity
 
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
@@ -37,6 +38,7 @@ from provisioning.backends.kubernetes.kinds import (
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.values import value_at
 from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 HELM_SECONDS = 20.0
@@ -123,7 +125,11 @@ class Charts:
                 "repository": self._settings.image,
                 "tag": self._settings.tags.get(desired.release.version, desired.release.version),
             },
-            "size": {"memoryMiB": desired.size.memory_mib, "diskMiB": desired.size.disk_mib},
+            "size": {
+                "memoryMiB": desired.size.memory_mib,
+                "diskMiB": desired.size.disk_mib,
+                "cpuMillis": self._cpu_request(desired),
+            },
             "storage": {"retained": {"claims": len(inputs.retained_mib), "mebibytes": sum(inputs.retained_mib)}},
             "replicas": inputs.replicas,
             "dataEpoch": str(desired.data.timeline),
@@ -153,6 +159,15 @@ class Charts:
         if derive_sealing_keys(desired, self._settings.store):
             fixed["sealingKeys"] = {"value": SEALING_KEYS}
         return _merge(values, _merge(self._settings.values, fixed))
+
+    def _cpu_request(self, desired: DesiredCluster) -> int:
+        """Return the size's share, up to the region's CPU limit: Kubernetes refuses a request above that."""
+        limit = str(value_at(self._settings.values, "resources.limits.cpu"))
+        try:
+            limit_millis = int(parse_quantity(limit) * 1000)  # type: ignore[no-untyped-call]
+        except (ValueError, OverflowError):  # there is none, or the chart will refuse it
+            limit_millis = 0
+        return min(desired.size.cpu_millis, limit_millis or desired.size.cpu_millis)
 
     def _store_values(self) -> dict[str, Any]:
         store = self._settings.store

@@ -25,6 +25,9 @@ from typing import Any
 FAILURE_BYTES = 4096
 EARLIER_LOG = "earlier.log"
 EARLIER_LOG_BYTES = 4 * 1024 * 1024
+# Linux lets ordinary users change one session's niceness in this time, on the whole machine.
+SESSION_RETRY_SECONDS = 0.1
+SESSION_ATTEMPTS = 10
 
 
 def main() -> int:
@@ -69,6 +72,7 @@ def _report_and_exit(writer: int, result: dict[str, Any]) -> None:
 def _exec_engine(spec: dict[str, Any]) -> dict[str, Any]:
     """Replace this process with the engine. Returns only on failure."""
     try:
+        _set_cpu_weight(spec.get("niceness", 0))
         # Check the fence again under the engine's lock: this process may have been suspended since the first check.
         if int(Path(spec["fence"]).read_text()) > spec["record"]["epoch"]:
             return {"outcome": "fenced"}
@@ -95,6 +99,23 @@ def _process_id() -> dict[str, Any]:
     stat = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
     boot_id = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     return {"pid": os.getpid(), "start_time": int(stat[19]), "boot_id": boot_id}
+
+
+def _set_cpu_weight(niceness: int) -> None:
+    """Give the engine and its children their weight, as far as this user may: usually only root can raise it."""
+    if not niceness:
+        return
+    with contextlib.suppress(PermissionError):
+        os.nice(niceness)
+    # With autogroups, a process's niceness counts only within its session, and each engine has its own.
+    with contextlib.suppress(OSError):
+        for _ in range(SESSION_ATTEMPTS):
+            try:
+                Path("/proc/self/autogroup").write_text(str(niceness))
+            except BlockingIOError:
+                time.sleep(SESSION_RETRY_SECONDS)
+            else:
+                return
 
 
 def _drop_privileges(user: str | None) -> None:

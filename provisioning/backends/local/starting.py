@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import pwd
 import subprocess
@@ -28,7 +29,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
-from provisioning.domain.spec import DesiredCluster
+from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
 from provisioning.errors import Fenced, RegionUnreachable
 
 LAUNCHER = Path(__file__).with_name("launch.py")
@@ -163,6 +164,7 @@ class EngineStarter:
                 "record": self._record(node, ports),
                 "console": str(node.console),
                 "user": self.settings.engine_user if os.geteuid() == 0 else None,
+                "niceness": _niceness_of(self.desired.size.cpu_millis),
                 "folder": str(node.data),
                 "argv": [str(self.settings.releases[self.desired.release.version])],
                 "env": build_environment(self.desired, self.cluster, node.node_id, ports, self.settings),
@@ -183,6 +185,11 @@ class EngineStarter:
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }
+
+
+def _niceness_of(cpu_millis: int) -> int:
+    """Return the niceness for a CPU share. Each step changes a process's weight in Linux by a factor of 1.25."""
+    return round(math.log(DEFAULT_CPU_MILLIS / cpu_millis, 1.25))
 
 
 @contextmanager

@@ -41,6 +41,12 @@ def test_region_values_take_precedence() -> None:
     assert values["size"].items() >= {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}.items()
 
 
+@pytest.mark.parametrize(("limit", "requested"), [("", 1000), (None, 1000), (2, 1000), ("500m", 500), (0.3, 300)])
+def test_a_pod_requests_its_cpu_share_up_to_the_regions_limit(limit: object, requested: int) -> None:
+    inputs = RenderInput(replace(DESIRED, size=replace(SMALL, cpu_millis=1000)))
+    assert charts(resources={"limits": {"cpu": limit}}).values(inputs)["size"]["cpuMillis"] == requested
+
+
 def test_defaults_in_a_regions_values_change_neither_layout_nor_secret() -> None:
     inputs = RenderInput(replace(DESIRED, size=REPLICATED), 3)
     spelled_out = charts(size={"brokers": 1, "partitions": 1, "replicationFactor": 1}, clusterSecret={"value": ""})

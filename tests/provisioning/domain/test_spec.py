@@ -26,6 +26,10 @@ def test_the_digest_ignores_lifecycle_and_generation() -> None:
     assert replace(base, spec_generation=9).digest == base.digest
 
 
+def test_another_cpu_share_needs_a_restart() -> None:
+    assert replace(desired(), size=replace(SIZE, cpu_millis=400)).digest != desired().digest
+
+
 def test_running_nodes_keep_their_digest() -> None:
     """A different digest would restart every engine."""
     sizes = {
