@@ -9,13 +9,14 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
-from django.db import close_old_connections
+from django.db import close_old_connections, connection
 
-from common.errors import Permanent
+from common.errors import Permanent, Temporary
 from provisioning import executor, workqueue
 from provisioning.models import Region
 from provisioning.services import regions
@@ -50,49 +51,69 @@ def retry_during_outage(query: Callable[[], Result], *, pause: Callable[[float],
         pause(OUTAGE_RETRY_SECONDS)
 
 
-def watch_region(region: Region) -> None:
-    """Enqueue every cluster that the backend reports, indefinitely, and record whether the watch is live."""
-    for cluster_id in executor.backend_of(region.slug, region.backend).changes(_age_reporter(region.slug)):
-        retry_during_outage(partial(workqueue.enqueue, cluster_id))
+class _RetiredError(Exception):
+    """Ends a backend's watch from inside, because a quiet region yields nothing."""
 
 
-def _watch_until_refused(region: Region) -> bool:
-    """Watch a region. Return True if it refuses, which must not stop the other regions' watches."""
+def watch_region(region: Region, retired: threading.Event) -> None:
+    """Enqueue every cluster that the backend reports until `retired` is set, and record whether the watch is live."""
+    with suppress(_RetiredError):
+        for cluster_id in executor.backend_of(region.slug, region.backend).changes(_age_reporter(region.slug, retired)):
+            retry_during_outage(partial(workqueue.enqueue, cluster_id))
+
+
+def _watch_until_refused(region: Region, retired: threading.Event) -> bool:
+    """Watch a region. Return True if it refuses or is not set up yet, which must not stop the others' watches."""
     try:
-        watch_region(region)
-    except Permanent as error:
+        watch_region(region, retired)
+    except (Permanent, Temporary) as error:
         logger.error("region %s cannot be watched: %s (%s)", region.slug, error.message, error.internal)
         return True
     return False
 
 
-def watch(watched: list[Region]) -> threading.Event:
-    """Watch each region in its own thread. The returned event is set if a thread stops, which should never happen.
+class RegionWatches:
+    """Watches each region in its own thread.
 
-    The process must then exit and be restarted, because a stopped watch would silently serve stale data.
+    Attributes:
+        stopped: set if a thread stops by itself, which should never happen. The process must then exit and be
+            restarted, because a stopped watch would silently serve stale data.
     """
-    stopped = threading.Event()
 
-    def run(region: Region) -> None:
+    def __init__(self) -> None:
+        self.stopped = threading.Event()
+        self._retired: dict[tuple[str, str], threading.Event] = {}
+
+    def follow(self, watched: Iterable[Region]) -> None:
+        """Start and end watches, so that exactly these regions have one."""
+        wanted = {(region.slug, region.backend): region for region in watched}
+        for key in self._retired.keys() - wanted.keys():
+            self._retired.pop(key).set()
+        for key in wanted.keys() - self._retired.keys():
+            region = wanted[key]
+            retired = self._retired[key] = threading.Event()
+            threading.Thread(target=self._run, args=[region, retired], name=f"watch-{region.slug}", daemon=True).start()
+
+    def _run(self, region: Region, retired: threading.Event) -> None:
         try:
-            while _watch_until_refused(region):
-                time.sleep(REFUSED_RETRY_SECONDS)
+            while not retired.is_set() and _watch_until_refused(region, retired):
+                retired.wait(REFUSED_RETRY_SECONDS)
         except Exception:  # error boundary: the process exits, and its supervisor restarts it
             logger.exception("the watch of region %s stopped", region.slug)
         finally:
-            stopped.set()
-
-    for region in watched:
-        threading.Thread(target=run, args=[region], name=f"watch-{region.slug}", daemon=True).start()
-    return stopped
+            if not retired.is_set():
+                self.stopped.set()
+            connection.close()
 
 
-def _age_reporter(region_slug: str) -> Callable[[float], None]:
+def _age_reporter(region_slug: str, retired: threading.Event) -> Callable[[float], None]:
     """Return a callback that records whether the watch is live. Workers then poll idle clusters less often."""
     reported_at = -math.inf
 
     def report_age(age_seconds: float) -> None:
         nonlocal reported_at
+        if retired.is_set():
+            raise _RetiredError
         is_live = age_seconds < math.inf
         if is_live and time.monotonic() - reported_at >= REPORT_EVERY_SECONDS:
             reported_at = time.monotonic()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import threading
+import time
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from uuid import UUID
@@ -15,6 +16,8 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent
 from provisioning import services, workqueue
+from provisioning.errors import RegionUnreachable
+from provisioning.management.commands import watch
 from provisioning.models import Cluster, Region
 from provisioning.reconciler import watcher
 from tests.factories import Person
@@ -27,7 +30,7 @@ pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region"
 def test_a_refused_watch_does_not_stop_the_other_watches(region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watcher, "REFUSED_RETRY_SECONDS", 0.01)
     has_recovered, may_stop = threading.Event(), threading.Event()
-    errors = [Permanent("Permission denied.")] * 3
+    errors = [Permanent("Permission denied."), RegionUnreachable("No credentials yet.")] * 2
 
     def changes(_report_age: Callable[[float], None]) -> Iterator[UUID]:
         if errors:
@@ -37,7 +40,9 @@ def test_a_refused_watch_does_not_stop_the_other_watches(region: FakeRegion, mon
         yield from ()
 
     monkeypatch.setattr(region, "changes", changes)
-    stopped = watcher.watch([Region.objects.get(pk="pretend")])
+    watches = watcher.RegionWatches()
+    watches.follow([Region.objects.get(pk="pretend")])
+    stopped = watches.stopped
     assert has_recovered.wait(60)
     assert not stopped.is_set()
     may_stop.set()
@@ -53,6 +58,40 @@ def test_the_process_exits_when_a_watch_stops(region: FakeRegion, monkeypatch: p
     with pytest.raises(SystemExit) as stopped:
         call_command("watch")
     assert stopped.value.code == 1
+
+
+def test_the_process_follows_the_table_of_regions(region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> None:
+    has_started, has_ended = threading.Event(), threading.Event()
+
+    def changes(report_age: Callable[[float], None]) -> Iterator[UUID]:
+        has_started.set()
+        try:
+            while True:
+                report_age(math.inf)
+                time.sleep(0.01)
+        finally:
+            has_ended.set()
+
+    def edit_between_heartbeats() -> Iterator[None]:
+        Region.objects.create(slug="later", name="Later", backend="pretend", domain="later.example")
+        yield
+        assert has_started.wait(60)
+        Region.objects.all().delete()
+        yield
+        assert has_ended.wait(60)
+        raise SystemExit(0)
+
+    Region.objects.all().delete()
+    edits = edit_between_heartbeats()
+    monkeypatch.setattr(region, "changes", changes)
+    monkeypatch.setattr(watch, "READ_REGIONS_SECONDS", 0)
+    monkeypatch.setattr(watch, "HEARTBEAT_SECONDS", 0)
+    monkeypatch.setattr(watch.pulse, "write_heartbeat", lambda _file: next(edits))
+    monkeypatch.setattr(watcher, "close_old_connections", lambda: None)
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+    with pytest.raises(SystemExit) as stopped:
+        call_command("watch")
+    assert stopped.value.code == 0
 
 
 def test_idle_clusters_are_polled_sooner_when_their_watch_is_lost(
@@ -74,7 +113,7 @@ def test_idle_clusters_are_polled_sooner_when_their_watch_is_lost(
     # Closing connections would abort this test's transaction.
     monkeypatch.setattr(watcher, "close_old_connections", lambda: None)
     workqueue.clear_watch("pretend")
-    watcher.watch_region(Region.objects.get(pk="pretend"))
+    watcher.watch_region(Region.objects.get(pk="pretend"), threading.Event())
     assert not workqueue.is_watched("pretend")
     assert Cluster.objects.filter(pk=cluster.pk, due_at__lte=Now() + timedelta(minutes=6)).exists()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import sys
 import time
@@ -13,6 +14,10 @@ from django.core.management.base import BaseCommand
 from common import pulse
 from provisioning.reconciler import watcher
 from provisioning.selectors import regions
+
+# How soon a region that an operator adds is watched.
+READ_REGIONS_SECONDS = 10.0
+HEARTBEAT_SECONDS = 1.0
 
 
 class Command(BaseCommand):
@@ -29,11 +34,15 @@ class Command(BaseCommand):
         # Install the handlers first, because the wait for the database may be long.
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, stop)
-        stopped = watcher.watch(watcher.retry_during_outage(regions, pause=_sleep_with_heartbeat))
-        while not stopped.wait(1.0):
+        watches, read_at = watcher.RegionWatches(), -math.inf
+        while not watches.stopped.is_set():
+            if time.monotonic() - read_at >= READ_REGIONS_SECONDS:
+                watches.follow(watcher.retry_during_outage(regions, pause=_sleep_with_heartbeat))
+                read_at = time.monotonic()
             # All watches are running. A quiet one is fine: its backend keeps retrying, and a region may be idle for
             # hours.
             pulse.write_heartbeat(settings.PULSE_FILE)
+            watches.stopped.wait(HEARTBEAT_SECONDS)
         sys.exit(1)
 
 
