@@ -30,6 +30,13 @@ def plan_of(organization_id: UUID) -> PlanTerms:
         return PlanTerms(*cursor.fetchone())
 
 
+def count_free_organizations(user_id: UUID) -> int:
+    """Return how many organizations on the free plan a user owns, or was the first to own. One query."""
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT billing_count_free_organizations(%s)", [user_id])
+        return int(cursor.fetchone()[0])
+
+
 def require_below(limit: int, *, used: int, resource: str) -> None:
     """Raise `LimitReached` unless the limit allows one more resource."""
     if used >= limit:

@@ -20,7 +20,8 @@ class PlanTerms:
 
 LIMITS = tuple(field.name for field in fields(PlanTerms) if field.name.startswith("max_"))
 
-FREE = PlanTerms("free", "Free", max_clusters=2, max_members=5, max_credentials_per_cluster=10)
+# The memory fits a cluster of three small nodes and its copy.
+FREE = PlanTerms("free", "Free", max_clusters=2, max_members=5, max_credentials_per_cluster=10, max_memory_mib=3840)
 TEAM = PlanTerms("team", "Team", max_clusters=10, max_members=50, max_credentials_per_cluster=50)
 
 STARTING_PLANS = (FREE, TEAM)

@@ -308,6 +308,7 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
     "secret_key": _store["BACKUP_S3_SECRET_KEY"],
     "path_style": _is_path_style,
 }
+FREE_ORGANIZATIONS = env.number("FREE_ORGANIZATIONS", 3)
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 BILLING_REVIEW_HOURS = env.number("BILLING_REVIEW_HOURS", 72)

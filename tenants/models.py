@@ -40,6 +40,9 @@ class User(AbstractBaseUser, PermissionsMixin):
     is_active = models.BooleanField(default=True)
     is_staff = models.BooleanField(default=False, verbose_name="operator")
     date_joined = models.DateTimeField(db_default=Now(), editable=False)
+    max_free_organizations = models.PositiveIntegerField(
+        null=True, blank=True, help_text="Empty: the installation’s limit, FLOWPLANE_FREE_ORGANIZATIONS."
+    )
 
     objects = UserManager()
 
@@ -60,6 +63,11 @@ class Organization(models.Model):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # Set by the first transfer of ownership. The organization keeps counting against this user's limit.
+    first_owner_id = models.UUIDField(null=True, editable=False)
+
+    class Meta:
+        indexes = [models.Index(fields=["first_owner_id"], name="organization_first_owner")]
 
     def __str__(self) -> str:
         # For operators, who see organizations of the same name. Members read `name`.

@@ -69,7 +69,8 @@ def pytest_collection_finish() -> None:
 def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
     """Give each file a new copy of the migrated database, so that committed rows do not leak between files.
 
-    Its catalogue gets a second release of the engine, so that there is something to upgrade to.
+    Its catalogue gets a second release of the engine, so that there is something to upgrade to. It also gets
+    larger sizes, and plans that have room for them.
     """
     connection.close()
     testbench.reset(Home(settings.HOME_DIR.parent, locate().cache))
@@ -77,6 +78,7 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
         set_role("flowplane_system")
         add_later_release()
         add_larger_sizes()
+        Plan.objects.update(max_memory_mib=None)
     connection.close()
 
 

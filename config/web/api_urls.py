@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import include, path
 from drf_spectacular.views import SpectacularJSONAPIView
 
-from billing.entitlements import plan_of
+from billing.entitlements import count_free_organizations, plan_of
 from tenants.api.strict import StrictView
 from tenants.api.urls import routes
 
@@ -15,7 +15,7 @@ class OpenApiView(StrictView, SpectacularJSONAPIView):
 
 
 urlpatterns = [
-    *routes(plan_of=plan_of),
+    *routes(plan_of=plan_of, count_free=count_free_organizations),
     path("", include("provisioning.api.urls")),
     path("billing/", include("billing.api.urls")),
     path("openapi.json", OpenApiView.as_view(), name="openapi"),

@@ -10,6 +10,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
+from billing.entitlements import count_free_organizations
 from common.errors import ControlPlaneError, NotFound
 from console.forms import OrganizationForm, SessionForm
 from console.views.common import call_service, no_store, status_of, user_page
@@ -38,7 +39,12 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Create an organization and switch to it."""
     form = OrganizationForm(request.POST or None)
     if form.is_valid():
-        create = partial(services.create_organization, actor=actor, name=form.cleaned_data["name"])
+        create = partial(
+            services.create_organization,
+            actor=actor,
+            name=form.cleaned_data["name"],
+            count_free=count_free_organizations,
+        )
         if organization := call_service(form, create):
             auth.switch_organization(request, organization.pk)
             return redirect("console:clusters")

@@ -106,7 +106,12 @@ def ownership_transfer(request: HttpRequest, actor: Actor, membership_id: UUID) 
     member = _member(actor, membership_id)
     if request.method == "GET":
         return render(request, "console/ownership_transfer.html", {"member": member})
-    transfer = partial(services.transfer_ownership, actor=actor, membership_id=membership_id)
+    transfer = partial(
+        services.transfer_ownership,
+        actor=actor,
+        membership_id=membership_id,
+        count_free=entitlements.count_free_organizations,
+    )
     success = f"{member.user.email} is now the owner. You are an admin."
     return call_and_redirect(request, transfer, success, "console:members")
 

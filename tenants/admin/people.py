@@ -139,7 +139,16 @@ class UserAdmin(OperatorAdmin):
     def get_fields(self, request: HttpRequest, obj: User | None = None) -> tuple[str, ...]:
         """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
         rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
-        return ("email", "is_active", *rights, "second_factor", "company_sign_in", "date_joined", "last_login")
+        return (
+            "email",
+            "is_active",
+            *rights,
+            "max_free_organizations",
+            "second_factor",
+            "company_sign_in",
+            "date_joined",
+            "last_login",
+        )
 
     def impact_of(self, row: Any, form: ModelForm[Any] | None) -> Impact | None:
         """Name the organizations that lose or regain a member."""

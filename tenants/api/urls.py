@@ -6,17 +6,18 @@ from django.urls import URLPattern, path
 
 from tenants.api import views
 from tenants.api.views import PlanLookup, PlanOf
+from tenants.services.ownership_limit import CountFree
 
 
-def routes(*, plan_of: PlanOf) -> list[URLPattern]:
-    """Return the URL patterns. `plan_of` is injected because `tenants` must not import `billing`."""
-    plans = PlanLookup(plan_of)
+def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
+    """Return the URL patterns. The lookups are injected because `tenants` must not import `billing`."""
+    plans = PlanLookup(plan_of, count_free)
     credential = "api-credentials/<uuid:credential_id>"
     return [
         path("me", views.MeView.as_view()),
-        path("organizations", views.OrganizationsView.as_view()),
+        path("organizations", views.OrganizationsView.as_view(plans=plans)),
         path("organizations/current", views.CurrentOrganizationView.as_view(plans=plans)),
-        path("organizations/current/transfer", views.TransferView.as_view()),
+        path("organizations/current/transfer", views.TransferView.as_view(plans=plans)),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
         path("invitations", views.InvitationsView.as_view(plans=plans)),

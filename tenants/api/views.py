@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, NoReturn, Protocol
 from uuid import UUID
 
 from django.core.exceptions import ImproperlyConfigured
@@ -19,6 +19,7 @@ from tenants.api.idempotency import idempotent
 from tenants.api.queries import AuditQuery, InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
+from tenants.services.ownership_limit import CountFree
 
 
 class PlanLimits(Protocol):
@@ -32,15 +33,16 @@ class PlanLimits(Protocol):
 PlanOf = Callable[[UUID], PlanLimits]
 
 
-def _not_mounted(organization_id: UUID) -> PlanLimits:
+def _not_mounted(_key: UUID) -> NoReturn:
     raise ImproperlyConfigured("mount these views with tenants.api.urls.routes(plan_of=...)")
 
 
 class PlanLookup:
     """Looks up an organization's plan for the views that need it."""
 
-    def __init__(self, plan_of: PlanOf) -> None:
+    def __init__(self, plan_of: PlanOf, count_free: CountFree) -> None:
         self.plan_of = plan_of
+        self.count_free = count_free
 
     def member_limit(self, organization_id: UUID) -> int:
         """Return the number of members that the organization's plan allows."""
@@ -50,7 +52,7 @@ class PlanLookup:
 class PlanView(StrictView):
     """A view that needs the organization's plan."""
 
-    plans = PlanLookup(_not_mounted)
+    plans = PlanLookup(_not_mounted, _not_mounted)
 
 
 class MeView(StrictView):
@@ -70,7 +72,7 @@ class MeView(StrictView):
         )
 
 
-class OrganizationsView(StrictView):
+class OrganizationsView(PlanView):
     """The user's organizations."""
 
     @extend_schema(
@@ -91,7 +93,9 @@ class OrganizationsView(StrictView):
     def post(self, request: Request) -> Response:
         """Create an organization owned by the current user."""
         body = read_body(shapes.OrganizationBody, request)
-        created = services.create_organization(actor=actor_in(request), name=body["name"])
+        created = services.create_organization(
+            actor=actor_in(request), name=body["name"], count_free=self.plans.count_free
+        )
         entry = selectors.OrganizationEntry(created.pk, created.name, "owner", created.created_at)
         return Response(shapes.OrganizationEntryShape(entry).data, status=status.HTTP_201_CREATED)
 
@@ -123,7 +127,7 @@ class CurrentOrganizationView(PlanView):
         return Response(shapes.OrganizationShape(data).data)
 
 
-class TransferView(StrictView):
+class TransferView(PlanView):
     """Ownership of the current organization."""
 
     @extend_schema(operation_id="transfer_organization", request=shapes.TransferBody, responses={204: None})
@@ -131,7 +135,9 @@ class TransferView(StrictView):
     def post(self, request: Request) -> Response:
         """Transfer ownership to another member. The previous owner becomes an admin."""
         body = read_body(shapes.TransferBody, request)
-        services.transfer_ownership(actor=actor_in(request), membership_id=body["member_id"])
+        services.transfer_ownership(
+            actor=actor_in(request), membership_id=body["member_id"], count_free=self.plans.count_free
+        )
         return _no_content()
 
 

@@ -15,20 +15,22 @@ from tenants.models import Membership, Organization
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with
 from tenants.scoping import acting_in
+from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
 
 @transaction.atomic
-def create_organization(*, actor: Actor, name: str) -> Organization:
+def create_organization(*, actor: Actor, name: str, count_free: CountFree) -> Organization:
     """Create an organization owned by the actor.
 
     Raises:
+        EntitlementExceeded: the actor has too many on the free plan.
         InvalidName: empty, too long, or containing invisible characters.
         NotPermitted: the actor is not a user.
     """
     if actor.kind is not PrincipalKind.PERSON:
         raise NotPermitted("Only a user can create an organization. Sign in to the console.")
     organization = Organization(id=uuid4(), name=clean_name(name))
-    with acting_in(organization.pk):
+    with within_ownership_limit(actor, UUID(actor.principal_id), count_free), acting_in(organization.pk):
         organization.save(force_insert=True)
         Membership.objects.create(organization=organization, user_id=actor.principal_id, role=Role.OWNER.value)
         audit.record(
@@ -96,10 +98,11 @@ def leave_organization(*, actor: Actor) -> None:
 
 
 @transaction.atomic
-def transfer_ownership(*, actor: Actor, membership_id: UUID) -> None:
+def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFree) -> None:
     """Make another member the owner; the old owner becomes an admin.
 
     Raises:
+        EntitlementExceeded: the member has too many organizations on the free plan.
         InvalidMember: the member is already the owner.
         NotFound, NotPermitted.
     """
@@ -113,7 +116,9 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID) -> None:
         raise InvalidMember("This member is already the owner.", field="member_id")
     # Demote first: the database never allows two owners, but allows none until the transaction commits.
     _set_role(actor, owner, Role.ADMIN)
-    _set_role(actor, new_owner, Role.OWNER)
+    with within_ownership_limit(actor, new_owner.user_id, count_free):
+        _set_role(actor, new_owner, Role.OWNER)
+    Organization.objects.filter(pk=actor.organization, first_owner_id=None).update(first_owner_id=owner.user_id)
 
 
 @transaction.atomic

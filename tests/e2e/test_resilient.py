@@ -34,7 +34,9 @@ from tests.provisioning.backends.ledger import Ledger, retried
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 MORE_MEMORY = """
+from billing.models import Plan
 from provisioning.models import Size
+Plan.objects.update(max_memory_mib=None)
 Size.objects.create(
     slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
 )

@@ -7,7 +7,9 @@ from tests.e2e.clusters import running_cluster
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 UNFIT_SIZES = """
+from billing.models import Plan
 from provisioning.models import Size
+Plan.objects.update(max_memory_mib=None)
 for name, mib in (("vast", 4_000_000), ("tiny", 90)):
     Size.objects.create(
         slug=name, name=name, nodes=1, partitions=1, replication_factor=1, memory_mib=mib, disk_mib=1024

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from django.db import IntegrityError, connection, transaction
 
+from billing.entitlements import count_free_organizations
 from common.errors import NotFound, NotPermitted
 from tenants import selectors, services
 from tenants.errors import InvalidMember, InvalidName, LastOwner
@@ -24,7 +25,7 @@ def events_about(target_id: object) -> list[AuditEvent]:
 
 
 def test_creator_owns_the_organization(charlie: Person) -> None:
-    created = services.create_organization(actor=charlie.actor, name="  Second  ")
+    created = services.create_organization(actor=charlie.actor, name="  Second  ", count_free=count_free_organizations)
     assert created.name == "Second"
     assert roles_in(created) == {charlie.user.email: "owner"}
     (event,) = events_about(created.pk)
@@ -52,7 +53,7 @@ def test_creator_owns_the_organization(charlie: Person) -> None:
 def test_invalid_name_creates_no_organization(charlie: Person, name: str, message: str) -> None:
     before = Organization.objects.count()
     with pytest.raises(InvalidName, match=r".") as raised:
-        services.create_organization(actor=charlie.actor, name=name)
+        services.create_organization(actor=charlie.actor, name=name, count_free=count_free_organizations)
     assert message in raised.value.message
     assert raised.value.details["field"] == "name"
     assert Organization.objects.count() == before
@@ -118,23 +119,29 @@ def test_removing_a_member_is_audited(alice: Person, bob: Person) -> None:
 
 
 def test_transfer_makes_the_previous_owner_an_admin(alice: Person, bob: Person) -> None:
-    services.transfer_ownership(actor=alice.actor, membership_id=bob.membership.pk)
+    services.transfer_ownership(actor=alice.actor, membership_id=bob.membership.pk, count_free=count_free_organizations)
     assert roles_in(alice.organization) == {alice.user.email: "admin", bob.user.email: "owner"}
 
 
 def test_only_the_owner_can_transfer_and_only_to_another_member(alice: Person, bob: Person) -> None:
     admin = make_person(alice.organization, role=Role.ADMIN)
     with pytest.raises(NotPermitted):
-        services.transfer_ownership(actor=admin.actor, membership_id=admin.membership.pk)
+        services.transfer_ownership(
+            actor=admin.actor, membership_id=admin.membership.pk, count_free=count_free_organizations
+        )
     with pytest.raises(InvalidMember):
-        services.transfer_ownership(actor=alice.actor, membership_id=alice.membership.pk)
+        services.transfer_ownership(
+            actor=alice.actor, membership_id=alice.membership.pk, count_free=count_free_organizations
+        )
 
 
 def test_foreign_member_is_not_found(alice: Person, charlie: Person) -> None:
     for change in (
         lambda: services.change_role(actor=alice.actor, membership_id=charlie.membership.pk, role="viewer"),
         lambda: services.remove_member(actor=alice.actor, membership_id=charlie.membership.pk),
-        lambda: services.transfer_ownership(actor=alice.actor, membership_id=charlie.membership.pk),
+        lambda: services.transfer_ownership(
+            actor=alice.actor, membership_id=charlie.membership.pk, count_free=count_free_organizations
+        ),
     ):
         with pytest.raises(NotFound):
             change()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any
 from uuid import uuid4
 
@@ -11,10 +12,11 @@ import pytest
 from django.db import connection
 from django.db.models import Q
 
+from billing.entitlements import count_free_organizations
 from common.errors import ControlPlaneError
 from tenants import mail, services
 from tenants.models import Invitation, MailKind, Membership, OutgoingMail
-from tests.factories import Person, make_audience, make_credential, make_invitation, make_person
+from tests.factories import Person, make_audience, make_credential, make_invitation, make_membership, make_person
 from tests.tenants.transactions import committed
 
 CONCURRENCY = 20
@@ -56,6 +58,18 @@ def test_invitations_stay_within_the_member_limit(owner: Person) -> None:
     assert committed(lambda: Invitation.objects.filter(organization=owner.organization).count()) == 4
 
 
+def test_creations_and_transfers_stay_within_the_limit_of_organizations(owner: Person) -> None:
+    create = partial(services.create_organization, actor=owner.actor, name="More")
+    calls = []
+    for giver in (committed(make_person) for _ in range(CONCURRENCY // 2)):
+        membership = committed(partial(make_membership, giver.organization, user=owner.user))
+        calls += [create, partial(services.transfer_ownership, actor=giver.actor, membership_id=membership.pk)]
+
+    results = outcomes(lambda: calls.pop()(count_free=count_free_organizations))
+
+    assert results == ["done"] * 2 + ["entitlement_exceeded"] * 18
+
+
 def test_an_invitation_is_accepted_once(owner: Person) -> None:
     guest = committed(make_person)
     _, token = committed(lambda: make_invitation(owner.organization, email=guest.user.email))
@@ -83,7 +97,9 @@ def test_no_third_secret_is_created(owner: Person) -> None:
 def test_only_one_ownership_transfer_succeeds(owner: Person) -> None:
     candidates = iter([committed(lambda: make_person(owner.organization)) for _ in range(CONCURRENCY)])
     results = outcomes(
-        lambda: services.transfer_ownership(actor=owner.actor, membership_id=next(candidates).membership.pk)
+        lambda: services.transfer_ownership(
+            actor=owner.actor, membership_id=next(candidates).membership.pk, count_free=count_free_organizations
+        )
     )
     assert results == ["done"] + ["not_permitted"] * 19
     owners = committed(lambda: list(Membership.objects.filter(organization=owner.organization, role="owner")))

@@ -9,6 +9,7 @@ from uuid import uuid4
 import pytest
 from django.db import ProgrammingError, connection, transaction
 
+from billing.entitlements import count_free_organizations
 from tenants import services
 from tenants.actor import Actor
 from tenants.models import AuditEvent, Credential, Membership, Organization
@@ -38,7 +39,7 @@ def birch_rows(charlie: Person) -> dict[str, Any]:
     member = make_person(charlie.organization, role=Role.VIEWER, email="hidden-member@birch.example")
     invitation, token = make_invitation(charlie.organization, email="hidden-guest@birch.example")
     credential = make_credential(charlie, name="hidden-credential")
-    services.create_organization(actor=charlie.actor, name="Hidden Birch")
+    services.create_organization(actor=charlie.actor, name="Hidden Birch", count_free=count_free_organizations)
     make_credential(charlie, name="hidden-engine-client", audience_id=make_audience(charlie.organization).pk)
     return {
         "member": member.membership.pk,
@@ -259,7 +260,7 @@ def test_services_work_as_the_web_process_within_a_scope(alice: Person) -> None:
     with web_role():
         scope(organization_id=alice.organization.pk, user_id=alice.user.pk)
         actor: Actor = alice.actor
-        created = services.create_organization(actor=actor, name="Third")
+        created = services.create_organization(actor=actor, name="Third", count_free=count_free_organizations)
         services.rename_organization(actor=actor, name="Oak")
         services.invite_member(actor=actor, email="guest@example.com", role="viewer", member_limit=lambda _: 9)
         audience = services.open_audience(organization_id=alice.organization.pk)

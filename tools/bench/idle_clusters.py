@@ -28,7 +28,7 @@ MEMORY_BUDGET_MB = "65536"
 RAISE_LIMITS = f"""
 from billing.models import Plan
 from provisioning.models import Size
-Plan.objects.update(max_clusters={CLUSTERS})
+Plan.objects.update(max_clusters={CLUSTERS}, max_memory_mib=None)
 Size.objects.filter(pk="small").update(disk_mib=128)
 """
 
