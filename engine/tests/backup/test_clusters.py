@@ -119,7 +119,7 @@ def test_a_cluster_grows_by_a_rolling_restart_and_keeps_its_archive(tmp_path, pr
             for node_id in range(3):
                 restart(node_id)
             cluster.wait_until_grown()
-            cluster.wait_until(lambda: len(set(map(partition_of_key, list(load.created)))) == 6)
+            cluster.wait_until(lambda: len(set(map(partition_of_key, list(load.created.values())))) == 6)
         load.check()
         assert back_up(cluster.nodes[2], 3) == "done"
         assert prefix.manifest(3)["archive"]["chain"] == prefix.manifest(1)["archive"]["chain"]
