@@ -42,8 +42,10 @@ class Purges:
     async def _respond(self, body: bytes) -> HttpResponse:
         """The response has the position at which each log now ends."""
         purge = msgspec.json.decode(body, type=Purge)
+        # Partitions that are not added yet have no data, and their logs may not be truncated.
+        spare = {it.id: -1 for it in self._node.replicas.values() if it.id > self._node.growth.recorded}
         try:
-            for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas:
+            for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas.keys() - spare:
                 messages = [key for key in purge.messages if partition_of_key(key) == partition]
                 await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))
             if purge.pads:
@@ -51,7 +53,7 @@ class Purges:
             ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_error(error, PURGE_PATH).describe(PURGE_PATH)
-        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends))
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends | spare))
 
     async def _pad_events(self) -> int:
         events = self._events

@@ -18,6 +18,7 @@ from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.contract.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.contract.protocol import FOLDER, has_settings
+from flowplane_engine.core.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
@@ -211,10 +212,13 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
         replay_together(replays, batches)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+    first = replays[FIRST_PARTITION].engine.state
     # Nodes ran these already, but the cluster had not added them yet.
-    for partition in list(replays)[replays[FIRST_PARTITION].engine.state.partitions :]:
+    for partition in list(replays)[first.partitions :]:
         del replays[partition]
         pagings.pop(partition).close()
+    if (newest := replays[first.partitions].engine.state).partitions < newest.partition:
+        newest.last_key = make_addition(first, newest.partition).last_key
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
     # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
     age_ms = max(read_wall_ms() - (manifest.until or manifest.taken_at), _MIN_AGE_MS)

@@ -26,6 +26,8 @@ class Leadership:
     def __init__(self, layout: Layout, nodes: Sequence[Heartbeat]) -> None:
         self._layout = layout
         self._nodes = nodes
+        # While nodes run different numbers of partitions, they count only these, or they would disagree on the loads.
+        self._shared = min(len(node.replicas) for node in nodes)
         self.leaders: dict[int, Heartbeat] = {}
         self.damaged: set[int] = set()
         for partition in layout.partition_ids:
@@ -58,7 +60,7 @@ class Leadership:
         """How many partitions the cluster can grow to now: 0 unless all nodes with a log server are well."""
         has_log_servers = {node.node_id for node in self._nodes}.issuperset(range(self._layout.replicas))
         is_well = has_log_servers and all(map(_is_ready_for_more, self._nodes))
-        return min(len(node.replicas) for node in self._nodes) if is_well else 0
+        return self._shared if is_well else 0
 
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
@@ -74,14 +76,11 @@ class Leadership:
 
     def choose_handover(self, node_id: int) -> int | None:
         """Return a partition that this node should give up: another node has disk space, or leads two fewer."""
-        led = [partition for partition, leader in self.leaders.items() if leader.node_id == node_id]
+        led = [it for it, leader in self.leaders.items() if leader.node_id == node_id and it <= self._shared]
         if not led or len(self.leaders) < self._layout.partitions:
             return None
         load, is_short = self._count_load(), self.leaders[led[0]].is_short_of_disk
-        ready = list(filter(_is_ready_for_more, self._nodes))
-        if any(len(node.replicas) != self._layout.partitions for node in self._nodes):
-            # These nodes count different loads, and would hand a partition back and forth.
-            return led[0] if is_short and any(led[0] in node.replicas for node in ready) else None
+        ready = filter(_is_ready_for_more, self._nodes)
         return led[-1] if any(is_short or load[node.node_id] + 2 <= len(led) for node in ready) else None
 
     def find_truncation(self, partition: int) -> int:
@@ -95,7 +94,7 @@ class Leadership:
         return min(covered) if len(covered) >= layout.majority and partition not in self.damaged else 0
 
     def _count_load(self) -> Counter[int]:
-        return Counter(leader.node_id for leader in self.leaders.values())
+        return Counter(leader.node_id for it, leader in self.leaders.items() if it <= self._shared)
 
 
 def _is_ready_for_more(node: Heartbeat) -> bool:

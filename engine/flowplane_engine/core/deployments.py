@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import zlib
 from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Element, EventType, Process
@@ -17,7 +18,7 @@ from flowplane_engine.core.formats import CONDITIONS_FORMAT, DECISIONS_FORMAT, r
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.requests import AddDecisions, AddForm, AddProcess
+from flowplane_engine.core.requests import AddDecisions, AddForm, AddPackedProcess, AddProcess
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.dmn.model import DecisionFile
@@ -166,12 +167,18 @@ class Deployments:
         request = AddProcess(
             key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
         )
-        self.add(request)
+        self._add(request)
         self._tokens.send(ALL_OTHERS, request)
         self._catcher.open_waits(state.instances[key], waits)
 
-    def add(self, process: AddProcess) -> None:
+    def receive(self, process: AddProcess) -> None:
         """Add a version without its timer and signal start events, which only the deploying partition runs."""
+        if isinstance(process, AddPackedProcess):
+            process = replace(process, xml=zlib.decompress(process.xml))
+        self._tokens.written_bytes += len(process.xml)
+        self._add(process)
+
+    def _add(self, process: AddProcess) -> None:
         if process.key not in self._state.processes:
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 

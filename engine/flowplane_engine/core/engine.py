@@ -219,8 +219,7 @@ class Engine:
     def _fulfil(self, request: requests.PartitionRequest) -> None:
         match request:
             case requests.AddProcess():
-                self._tokens.written_bytes += len(request.xml)
-                self._deployments.add(request)
+                self._deployments.receive(request)
             case requests.AddDecisions() | requests.AddForm():
                 self._tokens.written_bytes += len(request.content)
                 self._deployments.add_resource(request)

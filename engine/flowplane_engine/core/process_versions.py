@@ -8,10 +8,11 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from flowplane_engine.bpmn.graph import Process
 from flowplane_engine.bpmn.reader import restore_process
+from flowplane_engine.core.requests import AddPackedProcess
 
 if TYPE_CHECKING:
     from flowplane_engine.core.snapshot_rows import ProcessRow
@@ -65,6 +66,10 @@ class ProcessVersions(Mapping[int, Process]):
     def read_row(self, key: int) -> ProcessRow:
         """Return a version as it was added."""
         return replace(self._packed[key], xml=zlib.decompress(self._packed[key].xml))
+
+    def list_packed(self) -> Iterator[AddPackedProcess]:
+        """Yield all versions for another partition, without copying their files."""
+        return (AddPackedProcess(**asdict(row)) for row in self._packed.values())
 
     def _compile(self, row: ProcessRow) -> Process:
         if self._compiled_bytes > _BYTES_BETWEEN_COLLECTIONS:

@@ -103,6 +103,10 @@ class AddPartition(_Request, tag=10):
     last_key: int
 
 
+class AddPackedProcess(AddProcess, tag=11):
+    """The same with `xml` compressed by zlib, because all versions together may not fit into memory otherwise."""
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -114,4 +118,5 @@ PartitionRequest: TypeAlias = (
     | AddResource
     | Controls
     | AddPartition
+    | AddPackedProcess
 )

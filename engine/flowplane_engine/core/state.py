@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core import events as e
@@ -35,7 +35,6 @@ from flowplane_engine.core.partitioning import (
     partition_of_message,
 )
 from flowplane_engine.core.process_versions import ProcessVersions
-from flowplane_engine.core.requests import AddProcess
 from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.snapshot_rows import ProcessRow
 from flowplane_engine.core.topics import Subscriptions
@@ -330,7 +329,7 @@ class State(WaitTables):
         """Yield what every other partition needs from the first one."""
         yield self.controls
         yield from self.resources.by_key.values()
-        yield from (AddProcess(**asdict(self.processes.read_row(key))) for key in self.processes)
+        yield from self.processes.list_packed()
 
     def _add_partition(self, event: e.PartitionAdded) -> None:
         self.partitions = event.partition

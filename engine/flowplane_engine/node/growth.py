@@ -20,14 +20,18 @@ logger = logging.getLogger(__name__)
 
 
 class PartitionGrowth:
-    """It keeps no progress of its own, so any leader of the first partition continues."""
+    """It keeps no progress of its own, so any leader of the first partition continues.
+
+    Attributes:
+        recorded: the highest number of partitions that this node has read in any log.
+    """
 
     def __init__(self, replicas: Mapping[int, Replica], folder: DataFolder) -> None:
         """Create this before any other listener, which may then rely on a replica of every known partition."""
         self._replicas = replicas
         self._first = replicas[FIRST_PARTITION]
         self._folder = folder
-        self._recorded = folder.layout.message_partitions
+        self.recorded = folder.layout.message_partitions
         self._target = 0
         for replica in replicas.values():
             replica.listeners.append(self._follow)
@@ -44,9 +48,9 @@ class PartitionGrowth:
         self._add_next()
 
     def _follow(self, replica: Replica) -> None:
-        if (known := replica.known_partitions) > self._recorded:
+        if (known := replica.known_partitions) > self.recorded:
             self._folder.record_partitions(known)
-            self._recorded = known
+            self.recorded = known
         if known > len(self._replicas):
             message = f"The cluster has grown to {known} partitions. Start this node again, and it runs them all."
             raise CannotRun(Problem.PARTITIONS_ADDED, message)

@@ -84,7 +84,7 @@ def test_a_node_is_dead_after_some_ticks_without_a_heartbeat():
     assert list(peers.alive) == [2]
 
 
-def test_growth_and_balancing_wait_until_all_nodes_run_the_same_partitions():
+def test_growth_and_balancing_count_only_the_partitions_that_all_nodes_run():
     earlier = replace(node(2), replicas={1: node(2).replicas[1]})
     nodes = [node(0, [1, 2, 3, 4]), node(1)]
 

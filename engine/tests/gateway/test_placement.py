@@ -16,6 +16,7 @@ def choose(monkeypatch):
         node = SimpleNamespace(
             layout=SimpleNamespace(node_id=0),
             replicas={it: SimpleNamespace(state=state) for it, state in states.items()},
+            growth=SimpleNamespace(count_open=lambda: len(states)),
             members=[Member(it, "", 0, load=load) for it, load in enumerate(loads)],
             find_leader=lambda partition: leaders[partition - 1],
         )
