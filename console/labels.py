@@ -123,6 +123,8 @@ _FIELDS = {
     "name": "Name",
     "stage": "Stage",
     "plan_type": "Size",
+    "partitions": "Partitions",
+    "replication_factor": "Replication factor",
     "release": "Engine release",
     "is_protected": "Protected",
     "backup_every_hours": "Hours between backups",

@@ -48,7 +48,7 @@ class ClusterForm(forms.Form):
     plan_type = forms.ChoiceField(
         label="Size",
         widget=forms.RadioSelect,
-        help_text="The number of partitions is fixed when a cluster is created.",
+        help_text="You can add nodes and partitions later, but not remove partitions or go back to one node.",
     )
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
@@ -130,7 +130,7 @@ class _SourceFilter:
         return self._source is None or set(self._source.cluster.required_labels) <= set(region.labels)
 
     def size(self, size: Any) -> bool:
-        return self._source is None or size.partitions == self._source.partitions
+        return self._source is None or size.partitions >= self._source.partitions
 
     def release(self, release: Any) -> bool:
         if self._must_erase and not supports(release.version, Feature.ERASURES):

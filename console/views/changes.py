@@ -156,10 +156,10 @@ def _archive_days(detail: ClusterDetail) -> dict[str, Any]:
 CHOICES = {
     "resize": ChoicePage(
         "Resize", "Resize cluster",
-        "Processes, instances and credentials are kept. The preview shows whether there is any downtime.",
+        "Address, credentials, processes and instances are kept. The preview shows whether there is any downtime.",
         Change.RESIZE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
-        empty_message="No other size matches this cluster’s partitions and replication factor, which are fixed.",
+        empty_message="No other size has this cluster’s replication factor and at least its partitions.",
     ),
     "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",

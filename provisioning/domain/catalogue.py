@@ -28,6 +28,15 @@ INVALID_DOMAIN_MESSAGE = (
     "Give a DNS name in lower case, such as engines.example.com, without scheme, port, path or wildcard."
 )
 
+# The view gets a quarter of the disk. Pages, snapshots and log take up to six times an instance's size, here 5 kB.
+_INSTANCES_PER_DISK_MIB = 2**20 * 3 / 4 / (6 * 5000)
+
+
+def estimate_instances(disk_mib: int) -> int:
+    """Return how many instances of 5 kB can wait on nodes with this disk, rounded down to two digits."""
+    count = int(disk_mib * _INSTANCES_PER_DISK_MIB)
+    return count - count % int(10 ** max(0, len(str(count)) - 2))
+
 
 def is_domain(text: str) -> bool:
     """Return whether this name can have subdomains for clusters. An IP address cannot."""
@@ -47,10 +56,7 @@ class ChannelEntry:
 
 @dataclass(frozen=True, slots=True)
 class SizeEntry:
-    """Resources and layout of a cluster.
-
-    These releases cannot add partitions to an existing cluster, so each size has enough for its peak load.
-    """
+    """Resources and layout of a cluster."""
 
     slug: str
     name: str
@@ -89,9 +95,13 @@ SIZES = (
     SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
     SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480, cpu_millis=400),
     SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192, cpu_millis=1000),
+    SizeEntry("single-large", "Single node, large disk", 1, 1, 1, memory_mib=2048, disk_mib=20480, cpu_millis=1000),
     # These two differ only in their nodes, so a resize between them restarts none.
     SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=640, disk_mib=1024),
     SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
+    # Each node leads two partitions, so those of a node that fails can go to two others.
+    SizeEntry("resilient-6", "Resilient, 6 partitions", 3, 6, 3, memory_mib=2048, disk_mib=20480, cpu_millis=1000),
+    SizeEntry("resilient-10", "Resilient, 10 partitions", 5, 10, 3, memory_mib=2048, disk_mib=40960, cpu_millis=1000),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST field is still sent.

@@ -85,6 +85,7 @@ class Situation:
         is_available: the engine reported all its partitions healthy.
         is_temporary: the cluster is a restore test's copy.
         is_archiving: its point-in-time recovery is on.
+        is_growing: a resize that adds partitions or replicas may still go back.
         has_store: the installation has a backup store.
         operation: the kind of the open operation, if any.
         former_engine: None if the cluster has always run on Flowplane's own engine.
@@ -100,6 +101,7 @@ class Situation:
     is_protected: bool = False
     is_temporary: bool = False
     is_archiving: bool = False
+    is_growing: bool = False
     has_store: bool = True
     operation: OperationKind | None = None
     former_engine: FormerEngineStatus | None = None
@@ -128,6 +130,7 @@ class OperationSituation:
         is_latest: no later change has superseded it.
         error_code: why it failed or waits for its next attempt; "" if neither.
         started_steps: the steps that may have had an effect.
+        is_final: it is a resize that has changed the layout of the data for good, or that is taking such a change back.
     """
 
     kind: OperationKind
@@ -135,6 +138,7 @@ class OperationSituation:
     is_latest: bool = True
     error_code: str = ""
     started_steps: frozenset[StepKind] = frozenset()
+    is_final: bool = False
 
     @property
     def is_open(self) -> bool:

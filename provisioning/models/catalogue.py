@@ -6,6 +6,7 @@ from django.contrib.postgres.fields import ArrayField
 from django.core.exceptions import ValidationError
 from django.db import models
 
+from provisioning.domain.catalogue import estimate_instances
 from provisioning.domain.enums import (
     RegionState,
 )
@@ -94,7 +95,7 @@ class Size(models.Model):
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
     nodes = models.PositiveSmallIntegerField(db_column="brokers")
-    partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
+    partitions = models.PositiveSmallIntegerField(help_text="A resize can add partitions, but not remove any.")
     replication_factor = models.PositiveSmallIntegerField()
     memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
     disk_mib = models.PositiveIntegerField(verbose_name="disk in MiB")
@@ -132,6 +133,11 @@ class Size(models.Model):
     def total_disk_mib(self) -> int:
         """The disk of all nodes."""
         return self.nodes * self.disk_mib
+
+    @property
+    def estimated_instances(self) -> int:
+        """How many instances can wait; see `catalogue.estimate_instances`."""
+        return estimate_instances(self.disk_mib)
 
 
 class Release(models.Model):

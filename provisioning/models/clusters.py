@@ -23,7 +23,8 @@ from provisioning.domain.enums import (
     PauseReason,
     Stage,
 )
-from provisioning.domain.releases import MANAGED_PATTERN
+from provisioning.domain.layouts import DataLayout, growth_of
+from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
 from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
@@ -152,7 +153,10 @@ class Cluster(OwnedByOrganization):
     )
     channel = models.ForeignKey(Channel, on_delete=models.PROTECT, related_name="clusters", db_index=False)
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="clusters", db_index=False)
+    # A resize raises this just before the first node gets the new number.
     partitions = models.PositiveSmallIntegerField()
+    # How many the data had when it was first created, perhaps in another cluster. None: as many as now.
+    original_partitions = models.PositiveSmallIntegerField(null=True, blank=True, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     # Every region that gets this cluster's data must have these labels.
@@ -168,6 +172,8 @@ class Cluster(OwnedByOrganization):
         db_constraint=False,
         verbose_name="resizing from",
     )
+    # A single node's data may have been converted for replicas, and the engine has not served since.
+    is_converting = models.BooleanField(default=False, db_default=False, editable=False)
     # The release before an upgrade or downgrade; set only while that is in progress.
     previous_release = models.ForeignKey(
         Release,
@@ -306,6 +312,33 @@ class Cluster(OwnedByOrganization):
         return self.was_healthy and not is_restoring
 
     @property
+    def message_partitions(self) -> int:
+        """How many partitions take messages. That never changes, so it holds for all the cluster's backups too."""
+        return self.original_partitions or self.partitions
+
+    @property
+    def desired_partitions(self) -> int:
+        """How many partitions it should have. Only a resize counts: operators could once edit a size in use."""
+        is_resizing = self.previous_size_id is not None and supports(self.release_id, Feature.GROWTH)
+        return self.size.partitions if is_resizing else self.partitions
+
+    @property
+    def layout(self) -> DataLayout:
+        """The layout of its data, without a resize that can still go back. One query during a resize."""
+        size = self.previous_size or self.size
+        return DataLayout(self.partitions, self.message_partitions, size.replication_factor)
+
+    @property
+    def awaits_growth(self) -> bool:
+        """Whether a resize is to add partitions or replicas, and has not touched the engine yet."""
+        return self.previous_size_id is not None and not self.is_converting and bool(growth_of(self.layout, self.size))
+
+    @property
+    def is_gaining_replicas(self) -> bool:
+        """Whether its conversion has begun, and is not on its way to one node again."""
+        return self.is_converting and self.size.replication_factor > 1
+
+    @property
     def is_deletion_paused(self) -> bool:
         """Whether its deletion dates from before Flowplane had its own engine. The owner confirms or undoes it."""
         return self.is_observe_only and self.lifecycle == Lifecycle.DELETED
@@ -361,6 +394,11 @@ class Backup(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"Backup {self.number} of cluster {self.cluster_id}"
+
+    @property
+    def layout(self) -> DataLayout:
+        """The layout of its data."""
+        return DataLayout(self.partitions, self.cluster.message_partitions, self.replication_factor)
 
     @property
     def taken_at(self) -> datetime:

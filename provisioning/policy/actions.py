@@ -145,7 +145,7 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
         case TakeBackup() if observed.backup is TaskState.FAILED:
             return BackupFailed(observed.backup_detail)
         case StopEngine():
-            return _unrequested_downgrade(known)
+            return _unrequested_downgrade(known) or _unrequested_single_node(known)
         case StartEngine():
             return _missing_data(known) or _start_refusal(known)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
@@ -175,6 +175,20 @@ def _unrequested_downgrade(known: Reconciliation) -> ReconcilePaused | None:
     return ReconcilePaused(
         f"The engine runs {unreadable[0]}, but the desired release is {desired.release.version}. Its data cannot be "
         "downgraded, so it keeps running until an operator corrects the desired release.",
+        retry_after_seconds=PAUSED_SECONDS,
+    )
+
+
+def _unrequested_single_node(known: Reconciliation) -> ReconcilePaused | None:
+    """Refuse to stop replicas for one node that could not start. Flowplane's database then predates their resize."""
+    desired = known.desired
+    if desired.size.replication_factor > 1 or known.resize or desired.lifecycle is not Lifecycle.RUNNING:
+        return None
+    if not any(node.healthy and node.node_id > 0 for node in known.observed.nodes):
+        return None
+    return ReconcilePaused(
+        "The engine runs on several nodes, but the desired size has one. Its data cannot go back, so it keeps running "
+        "until the cluster is resized to the size that it has.",
         retry_after_seconds=PAUSED_SECONDS,
     )
 

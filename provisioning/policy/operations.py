@@ -89,7 +89,7 @@ def is_control_relevant(control: Control, operation: OperationSituation, situati
 def can_undo(operation: OperationSituation) -> bool:
     """Return whether this kind of operation can be undone, and it has not reached its point of no return."""
     points = _POINTS_OF_NO_RETURN.get(operation.kind, frozenset())
-    return operation.kind in _OPPOSITES and points.isdisjoint(operation.started_steps)
+    return operation.kind in _OPPOSITES and not operation.is_final and points.isdisjoint(operation.started_steps)
 
 
 def _is_unfinished(operation: OperationSituation) -> bool:

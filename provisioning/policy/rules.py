@@ -37,6 +37,14 @@ def no_rollout_unless_failed(situation: Situation) -> OperationInProgress | None
     return None if situation.rollout and situation.rollout.has_failed_irreversibly else no_rollout(situation)
 
 
+def not_growing(situation: Situation) -> OperationInProgress | None:
+    """Refuse a rollout while it is open which layout its data would have."""
+    if not situation.is_growing:
+        return None
+    advice = "Wait for it to finish." if situation.lifecycle is Lifecycle.RUNNING else "Resume the cluster first."
+    return OperationInProgress(f"A resize that adds partitions or replicas has not finished. {advice}")
+
+
 def healthy(participle: str) -> Callable[[Situation], NotAvailable | None]:
     def rule(situation: Situation) -> NotAvailable | None:
         if situation.lifecycle is not Lifecycle.RUNNING:

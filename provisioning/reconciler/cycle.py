@@ -28,11 +28,14 @@ from provisioning.planner import (
     Action,
     DiscardPrevious,
     RemoveCluster,
+    RepairDrift,
+    StartEngine,
     StopEngine,
     Wait,
 )
 from provisioning.reconciler import delays, metering, observing, results
 from provisioning.services import ReconcileResult
+from provisioning.services.resizes import begin_growth
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
 logger = logging.getLogger(__package__)
@@ -138,10 +141,17 @@ def _check_and_act(
 
 
 def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:
-    """Return what a restart's stop must wait for, or "" if the nodes are known to be able to start again."""
-    if not isinstance(action, StopEngine) or inputs.desired.lifecycle is not Lifecycle.RUNNING:
-        return ""
-    return backend.reserve(inputs.desired, action.node_ids, fencing_token=inputs.row.fencing_token)
+    """Return what a restart's stop or a growth must wait for, or "" if the nodes are known to be able to start."""
+    desired, token = inputs.desired, inputs.row.fencing_token
+    if isinstance(action, StopEngine) and desired.lifecycle is Lifecycle.RUNNING:
+        return backend.reserve(desired, action.node_ids, fencing_token=token)
+    return backend.reserve(desired, desired.node_ids, fencing_token=token) if _begins_growth(action, inputs) else ""
+
+
+def _begins_growth(action: Action, inputs: read.ReconcileInput) -> bool:
+    """Return whether the action is the first that can give a node a larger layout. Regions may restart nodes too."""
+    applies = isinstance(action, StartEngine | StopEngine | RepairDrift)
+    return applies and inputs.desired.lifecycle is Lifecycle.RUNNING and inputs.row.awaits_growth
 
 
 def _maintain_stalled(
@@ -175,6 +185,8 @@ def _act(
     if not isinstance(action, Wait):
         services.record_action()
     metering.read_before(action, inputs, backend, observed)
+    if _begins_growth(action, inputs):
+        begin_growth(inputs.row)
     return executor.execute(action, backend, inputs.desired, fencing_token=inputs.row.fencing_token)
 
 

@@ -95,7 +95,8 @@ def permanent_failure(
     inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Permanent
 ) -> ReconcileResult:
     """Return the result for an error that ends the open operation, by a rollback if there is one."""
-    if inputs.resize and (isinstance(error, ResizeFailed) or inputs.situation.operation is OperationKind.RESIZE):
+    is_resizing = inputs.situation.operation is OperationKind.RESIZE or inputs.situation.is_growing
+    if inputs.resize and (isinstance(error, ResizeFailed) or is_resizing):
         return _failed_resize(inputs, observed, action, error)
     # Without an operation, a user has nothing to retry. Retry automatically.
     is_permanent = inputs.open_operation_id is not None

@@ -56,7 +56,7 @@ def desired_of(
         release=_desired_release(release, has_replicas=row.size.replication_factor > 1),
         size=DesiredSize(
             nodes=row.size.nodes,
-            partitions=row.partitions,
+            partitions=row.desired_partitions,
             replication_factor=row.size.replication_factor,
             memory_mib=row.size.memory_mib,
             heap_mib=row.size.heap_mib,
@@ -71,7 +71,12 @@ def desired_of(
         manifest=manifest_of(row),
         requires_data=row.requires_data,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
+        message_partitions=row.message_partitions if _has_grown(row) else 0,
     )
+
+
+def _has_grown(row: Cluster) -> bool:
+    return row.desired_partitions != row.message_partitions
 
 
 def _desired_release(release: Release, *, has_replicas: bool) -> DesiredRelease:
@@ -98,13 +103,14 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         "plan_type": row.size_id,
         "channel": row.channel_id,
         "release": row.release_id,
-        "partitions": str(row.partitions),
+        "partitions": str(row.desired_partitions),
         "data_epoch": str(row.timeline),
         "data_source": f"{row.data_source.cluster_id}/{row.data_source.number}" if row.data_source else "",
         "lifecycle": str(row.lifecycle),
         "drill": "yes" if row.drill_of_id else "",
         # Absent when off, so that the manifests of existing clusters stay as they are.
         **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
+        **({"message_partitions": str(row.message_partitions)} if _has_grown(row) else {}),
         **({"labels": " ".join(row.required_labels)} if row.required_labels else {}),
     }
 
@@ -121,7 +127,13 @@ def last_observed(row: Cluster) -> ObservedCluster:
     running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
     available = conditions.is_engine_healthy(stored)
     node = ObservedNode(
-        0, running=running, digest=desired.digest, release=row.release_id, responds=running, healthy=available
+        0,
+        running=running,
+        digest=desired.digest,
+        release=row.release_id,
+        responds=running,
+        healthy=available,
+        is_single=row.layout.replication_factor == 1,
     )
     exists = row.observed_generation > 0
     return ObservedCluster(

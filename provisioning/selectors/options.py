@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from django.db.models import Prefetch, Q
 
 from provisioning.domain import layouts, placement
-from provisioning.domain.releases import MANAGED_PATTERN
+from provisioning.domain.releases import CURRENT_RELEASE, MANAGED_PATTERN
 from provisioning.models import Channel, Cluster, Region, Release, Size
 
 
@@ -51,10 +51,10 @@ def regions() -> list[Region]:
 
 
 def sizes_for(row: Cluster) -> list[Size]:
-    """Return the sizes that a cluster can change to, keeping its partitions and replication factor. One query."""
-    same = Size.objects.filter(partitions=row.partitions, replication_factor=row.size.replication_factor)
-    others = same.filter(is_offered=True).exclude(pk=row.size_id).order_by("memory_mib", "nodes")
-    return [size for size in others if not layouts.refusal_reason(size, row.release_id)]
+    """Return the sizes that a cluster can change to, if need be after an upgrade, which the preview then names."""
+    others = Size.objects.filter(is_offered=True).exclude(pk=row.size_id).order_by("memory_mib", "nodes")
+    runnable = (size for size in others if not layouts.refusal_reason(size, row.release_id))
+    return [size for size in runnable if not layouts.resize_refusal(row.layout, size, CURRENT_RELEASE)]
 
 
 def sizes_on_new_engine(row: Cluster) -> list[Size]:

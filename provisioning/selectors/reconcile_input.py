@@ -65,7 +65,11 @@ class ReconcileInput:
     def resize(self) -> PendingResize | None:
         """The resize that a failure would undo. One query if there is one."""
         previous = self.row.previous_size if self.open_operation_id else None
-        return PendingResize(previous.name, self.row.size.memory_mib - previous.memory_mib) if previous else None
+        if previous is None:
+            return None
+        # Memory says nothing about whether a conversion should go back.
+        added_mib = 0 if self.row.is_converting else self.row.size.memory_mib - previous.memory_mib
+        return PendingResize(previous.name, added_mib)
 
     def with_observed(self, observed: ObservedCluster) -> policy.Reconciliation:
         """Return what the policy needs to judge an action."""

@@ -20,6 +20,7 @@ from provisioning.domain.enums import (
     StepKind,
     StepState,
 )
+from provisioning.domain.layouts import GROWING_NUMBERS
 from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import (
     BackupSituation,
@@ -48,7 +49,7 @@ def load_situation(row: Cluster, now: datetime | None = None) -> Situation:
 
 
 def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> Situation:
-    """Return a cluster's situation. No query if its region is loaded."""
+    """Return a cluster's situation. No query if its region is loaded, except during a resize."""
     has_former_engine = not is_managed(row.release_id) or bool(row.former_engine_release or row.former_engine_state)
     former = FormerEngineStatus(
         FormerState(row.former_engine_state), row.former_engine_runs, has_data=bool(row.former_engine_locations)
@@ -64,6 +65,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         is_protected=row.is_protected,
         is_temporary=row.drill_of_id is not None,
         is_archiving=row.archive_days > 0,
+        is_growing=row.is_converting or row.awaits_growth,
         has_store=bool(settings.BACKUP_STORE),
         operation=OperationKind(operation_kind) if operation_kind else None,
         former_engine=former if has_former_engine else None,
@@ -79,7 +81,14 @@ def operation_situation_of(row: Operation, steps: Iterable[OperationStep] | None
         is_latest=row.spec_generation == row.cluster.spec_generation,
         error_code=row.error_code,
         started_steps=frozenset(StepKind(step.kind) for step in found if _has_started(step)),
+        is_final=row.kind == OperationKind.RESIZE and _is_resize_final(row),
     )
+
+
+def _is_resize_final(row: Operation) -> bool:
+    # The operation that takes a conversion back raises no number.
+    grows = not row.changes.keys().isdisjoint(GROWING_NUMBERS)
+    return row.cluster.previous_size_id is None if grows else row.cluster.is_converting
 
 
 def load_backup_situation(row: Backup) -> BackupSituation:

@@ -22,13 +22,13 @@ from provisioning.policy.sleep import voids_confirmation
 from provisioning.services.changes import apply_change, record_operation
 from provisioning.services.cluster_settings import Schedule, validate_update
 from provisioning.services.release_changes import validate_release_change
+from provisioning.services.resizes import validate_resize
 from provisioning.services.validation import (
     describe_time,
     simulate_creation,
     validate_backup,
     validate_creation,
     validate_deletion,
-    validate_resize,
     validate_restore,
     validate_resume,
     validate_revoke_access,
@@ -112,10 +112,10 @@ def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | 
 
 
 def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_generation: int | None = None) -> Operation:
-    """Change a cluster to another size with the same partitions.
+    """Change a cluster to another size.
 
     Raises:
-        UnsupportedChange: the size has different partitions, which are fixed at creation.
+        UnsupportedChange: the data cannot get that layout; see `layouts.resize_refusal`.
         LimitReached: the plan has no room for that much more memory or disk.
         OperationInProgress: an upgrade must finish first.
     """

@@ -73,6 +73,7 @@ def _build_copy(backup: Backup) -> Cluster:
         channel_id=source.channel_id,
         release=backup.release if version == backup.release_id else Release.objects.get(pk=version),
         partitions=backup.partitions,
+        original_partitions=source.message_partitions,
         timeline=1,
         data_source=backup,
         drill_of=backup,

@@ -25,6 +25,10 @@ _SETTINGS_STAY = (
 _PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
 _OLD_BACKUPS = f"Backups from releases before {_FIRST_KEEPING} lack {_VIEW_DATA}."
 NOT_COPIED = f"{_PAUSED} {_OLD_BACKUPS}"
+_CONVERSION_PAUSE = (
+    "Commands, jobs, timers and the view pause while the data is copied to the new nodes, which takes longer with "
+    "more data."
+)
 _OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."
 
 
@@ -59,9 +63,9 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
                 if _restores_history(row)
                 else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
             )
-            return Losses((*lost, _OWN_ADDRESS))
+            return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
-            return Losses(_describe_smaller_disk(*changes["plan_type"]))
+            return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(*changes["plan_type"])))
         case _:
             return Losses()
 
@@ -94,6 +98,19 @@ def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ..
     if any(supports(release, Feature.KEPT_HISTORY) for release in backups.values_list("release", flat=True)):
         return ()
     return (f"No backup has the cluster’s {_VIEW_DATA}. They are lost once the deletion is final.",)
+
+
+def _describe_growth(row: Cluster, changes: Changes) -> tuple[str, ...]:
+    pause = (_CONVERSION_PAUSE,) if "replication_factor" in changes else ()
+    return (*pause, *(_describe_messages(row) if "partitions" in changes else ()))
+
+
+def _describe_messages(row: Cluster) -> tuple[str, ...]:
+    homes = "partition 1" if row.message_partitions == 1 else f"partitions 1 to {row.message_partitions}"
+    warning = (
+        f"Only new instances use the added partitions. Messages, and the instances that they start, stay on {homes}."
+    )
+    return (warning,) if row.desired_partitions > row.message_partitions else ()
 
 
 def _describe_smaller_disk(*sizes: str) -> tuple[str, ...]:

@@ -352,6 +352,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
             channel=Channel.objects.get(pk=manifest["channel"]),
             release=Release.objects.get(pk=manifest["release"]),
             partitions=int(manifest["partitions"]),
+            original_partitions=int(manifest.get("message_partitions", 0)) or None,
             timeline=int(manifest["data_epoch"]),
             spec_generation=int(manifest.get("spec_generation", 0)) + 1,
             fencing_token=int(manifest.get("epoch", 0)) + 1,

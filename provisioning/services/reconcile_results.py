@@ -29,8 +29,9 @@ from provisioning.domain.enums import (
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT, previous_size_fields, rolled_back_fields
+from provisioning.services import backups, drills, resizes
+from provisioning.services.operations import open_operation
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
@@ -203,8 +204,8 @@ def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is
     row = inputs.row
     is_final = bool(row.previous_size_id) and _is_resize_final(inputs, result)
     if is_final and not row.is_rolling_out:
-        return {"previous_size_id": None, "rollout_deadline": None}
-    fields: dict[str, Any] = {"previous_size_id": None} if is_final else {}
+        return resizes.final_size_fields(row) | {"rollout_deadline": None}
+    fields = resizes.final_size_fields(row) if is_final else {}
     is_resizing = inputs.resize and inputs.desired.lifecycle is Lifecycle.RUNNING
     needs_deadline = (row.is_rolling_out or is_resizing) and row.rollout_deadline is None
     if needs_deadline and (is_start or _runs_desired_state(inputs, result.observed)):
@@ -217,6 +218,10 @@ def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bo
     desired, observed = inputs.desired, result.observed
     if desired.lifecycle is not Lifecycle.RUNNING or observed is None:
         return result.finishes_deletion
+    if inputs.row.is_converting:
+        # Node 0 serves only with the layout that its data has. Replicas that are short of room have joined too.
+        serves = observed.node(0).healthy or (inputs.row.is_gaining_replicas and observed.available)
+        return serves and observed.node(0).digest == desired.digest and not result.reverts_size
     has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
     return _is_converged(result) or (has_grown and planner.is_applied(desired, observed))
 
@@ -268,7 +273,7 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
         _roll_back(operation, operation.kind, rolled_back_fields(operation))
     if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
-        _roll_back(operation, OperationKind.RESIZE, previous_size_fields(inputs.row))
+        _roll_back_size(operation, inputs.row)
     if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
         drills.record_failure(inputs.row, result.error_message)
     return operation
@@ -277,6 +282,15 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
 def _takes_size_back(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     """Return whether a rollback includes the size. A cluster that is suspended again tries it when it resumes."""
     return inputs.resize is not None and "lifecycle" not in operation.changes and not _is_resize_final(inputs, result)
+
+
+def _roll_back_size(operation: Operation, row: Cluster) -> None:
+    _roll_back(operation, OperationKind.RESIZE, resizes.previous_size_fields(row))
+    if row.is_gaining_replicas and operation.state not in OPEN_STATES:
+        # The engine may refuse to go back, and only an open operation has a deadline and a fallback.
+        steps = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RETIRE_NODES)
+        changes = {"plan_type": [row.size_id, row.previous_size_id]}
+        open_operation(SYSTEM, Cluster.objects.get(pk=row.pk), OperationKind.RESIZE, steps, changes)
 
 
 def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:

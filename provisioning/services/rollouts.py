@@ -28,37 +28,19 @@ _END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": N
 
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
-    """Return the cluster's field values from before an operation, based on its recorded changes."""
+    """Return the cluster's field values from before a rollout, based on its recorded changes."""
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
-    match OperationKind(operation.kind):
-        case OperationKind.UPGRADE | OperationKind.DOWNGRADE:
-            return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
-        case OperationKind.RESTORE_BACKUP:
-            # Only changed fields are recorded. The source is absent if the same backup was restored twice.
-            names = {
-                "data_epoch": "timeline",
-                "data_source": "data_source_id",
-                "lifecycle": "lifecycle",
-                "required_labels": "required_labels",
-            }
-            return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
-        case _:
-            return {
-                "size_id": before["plan_type"],
-                "previous_size_id": fallback_size(operation.cluster, before["plan_type"]),
-            }
-
-
-def fallback_size(row: Cluster, target: str) -> str | None:
-    """Return the size to go back to if a change to `target` fails: the last one with which the cluster ran."""
-    proven = row.previous_size_id or row.size_id
-    return proven if row.was_healthy and proven != target else None
-
-
-def previous_size_fields(row: Cluster) -> dict[str, Any]:
-    """Return the fields that undo a failed resize. The plan's limits do not apply, because the engine must run."""
-    return {"size_id": row.previous_size_id, "previous_size_id": None, "rollout_deadline": None}
+    if operation.kind != OperationKind.RESTORE_BACKUP:
+        return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
+    # Only changed fields are recorded. The source is absent if the same backup was restored twice.
+    names = {
+        "data_epoch": "timeline",
+        "data_source": "data_source_id",
+        "lifecycle": "lifecycle",
+        "required_labels": "required_labels",
+    }
+    return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
 
 
 def fields_before_deletion(row: Cluster) -> dict[str, Any]:

@@ -11,7 +11,18 @@ from billing.services.price_books import publish_book
 from tenants.actor import SYSTEM
 
 # In minor units of any currency. The size "" covers those that an operator adds.
-_HOURLY = {"micro": 4, "small": 7, "small-plus": 11, "single-4g": 28, "resilient": 21, "resilient-plus": 35, "": 28}
+_HOURLY = {
+    "micro": 4,
+    "small": 7,
+    "small-plus": 11,
+    "single-4g": 28,
+    "single-large": 18,
+    "resilient": 21,
+    "resilient-plus": 35,
+    "resilient-6": 54,
+    "resilient-10": 90,
+    "": 28,
+}
 _PRICES = {(Meter.RUNNING_TIME, size): Tier(0, price) for size, price in _HOURLY.items()} | {
     (Meter.STORAGE, ""): Tier(0, 10, MONTH_HOURS),
     (Meter.BACKUP_STORAGE, ""): Tier(0, 2, MONTH_HOURS),

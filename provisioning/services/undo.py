@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from django.db.models import F
 from django.db.models.functions import Now
@@ -10,9 +11,11 @@ from django.db.models.functions import Now
 from provisioning import planner
 from provisioning import selectors as read
 from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.layouts import GROWING_NUMBERS
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, Size
 from provisioning.services.limits import require_capacity_to_resize
+from provisioning.services.resizes import plan_resize
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validation import Changes, ChangeValidator, ValidatedChange
 from tenants import services as tenancy
@@ -59,6 +62,14 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
         "The former engine’s data is permanently deleted. Its backups are kept until you delete them."
     ),
 }
+_CONVERSION_UNDO_TEXT = (
+    "Until the nodes have joined, you can cancel the resize, and it goes back by itself if it fails. After that, the "
+    "cluster cannot go back to one node or to fewer partitions. Earlier backups can still be restored."
+)
+_GROWTH_UNDO_TEXT = (
+    "You can cancel the resize until the region has reserved room for it. After that, partitions cannot be removed. "
+    "Earlier backups can still be restored."
+)
 _ARCHIVED_RESTORE_UNDO_TEXT = (
     "The current data is kept until the engine is healthy on the restored data. Until then you can cancel the restore, "
     "and the cluster rolls back automatically if it is not healthy in time. After that, you can restore a time just "
@@ -88,11 +99,10 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     """Return a validator that reverts an operation. The result has no steps if the engine is still untouched."""
 
     def validate(row: Cluster) -> ValidatedChange:
+        if operation.kind == OperationKind.RESIZE:
+            return _undo_resize(row, operation, started)
         before = read.last_observed(row)
         fields = rolled_back_fields(operation)
-        if "size_id" in fields:
-            # Another cluster may have taken the room that a smaller size left.
-            require_capacity_to_resize(row, Size.objects.get(pk=fields["size_id"]))
         changes = {name: [pair[1], pair[0]] for name, pair in operation.changes.items()}
         for name, value in fields.items():
             setattr(row, name, value)
@@ -105,10 +115,21 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
     return validate
 
 
+def _undo_resize(row: Cluster, operation: Operation, started: Collection[StepKind]) -> ValidatedChange:
+    size = Size.objects.get(pk=row.previous_size_id if row.is_converting else operation.changes["plan_type"][0])
+    # Another cluster may have taken the room that a smaller size left.
+    require_capacity_to_resize(row, size)
+    change = plan_resize(row, size)
+    has_begun = row.is_converting or not (row.awaits_growth or _ENGINE_CHANGING_STEPS.isdisjoint(started))
+    return change if has_begun else replace(change, steps=())
+
+
 def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, can_undo_release: bool) -> bool:
     """Return whether a change can be undone after it has completed. For a release, the catalogue decides."""
     if kind in RELEASE_CHANGES:
         return can_undo_release
+    if kind is OperationKind.RESIZE:
+        return changes.keys().isdisjoint(GROWING_NUMBERS)
     is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
@@ -129,6 +150,8 @@ def describe_undo(
     """Return the user-facing text that explains how a change can be undone, and until when."""
     if kind in RELEASE_CHANGES:
         return _describe_release_undo(kind, steps, changes["release"][0], can_undo_release=can_undo_release)
+    if kind is OperationKind.RESIZE and not changes.keys().isdisjoint(GROWING_NUMBERS):
+        return _CONVERSION_UNDO_TEXT if "replication_factor" in changes else _GROWTH_UNDO_TEXT
     if _shortens_archive(changes):
         return _SHORTER_ARCHIVE_UNDO_TEXT.format(
             "the times before the new retention are" if is_archiving else "the log archive is"

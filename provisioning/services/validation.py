@@ -29,7 +29,6 @@ from provisioning.domain.spec import ClusterRequest, Lifecycle, ObservedCluster,
 from provisioning.errors import (
     BackupNotUsable,
     InvalidSpec,
-    UnsupportedChange,
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
 from provisioning.services import limits, region_choice, rollouts
@@ -91,7 +90,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
         stage=parse_stage(request.stage),
         region=region,
         required_labels=list(placed.labels),
-        size=size or _get_catalogue_row(Size, request.size, "plan_type", is_offered=True),
+        size=size or get_size(request.size),
         channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
     )
     row.partitions = row.size.partitions
@@ -104,7 +103,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
         _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
     region_choice.require_release(region, row.release.pk)
-    _require_runnable_size(row.size, row.release)
+    require_runnable_size(row.size, row.release)
     row.archive_days = _initial_archive_days(row, archive_days)
     row.cleanup_due_at = database_now() if row.archive_days else None
     _require_quota_and_name(row)
@@ -121,7 +120,7 @@ def _initial_archive_days(row: Cluster, requested: int | None) -> int:
     return requested
 
 
-def _require_runnable_size(size: Size, release: Release) -> None:
+def require_runnable_size(size: Size, release: Release) -> None:
     """Reject a size whose numbers of nodes, partitions or replicas this release cannot run."""
     if reason := layouts.refusal_reason(size, release.pk):
         raise InvalidSpec(f"The size “{size.slug}” cannot be used. {reason} Choose another size.", field="plan_type")
@@ -138,13 +137,14 @@ def require_managed_release(release: Release, channel: Channel) -> None:
 
 
 def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
-    """Set up a new cluster to start from a backup, with the same partitions and a compatible release.
+    """Set up a new cluster to start from a backup, with at least its partitions and a compatible release.
 
     Choosing a later release tests an upgrade.
     """
     row.release = get_release(row.channel, version or _default_release_for(backup, row.channel, row.region))
     _require_readable(backup, row.release)
-    _require_layout(backup, row.size)
+    row.original_partitions = backup.layout.message_partitions
+    _require_layout(backup, row)
     row.timeline, row.data_source = 1, backup
 
 
@@ -190,23 +190,15 @@ def _require_readable(backup: Backup, release: Release) -> None:
         )
 
 
-def _require_layout(backup: Backup, size: Size) -> None:
-    """Require the backup's partition count, which is fixed. The node count may differ."""
-    if backup.partitions != size.partitions:
+def _require_layout(backup: Backup, row: Cluster) -> None:
+    if reason := layouts.restore_refusal(backup.layout, row.partitions, row.release.pk):
+        raise BackupNotUsable(reason, field="plan_type")
+    if backup.layout.message_partitions != row.message_partitions:
         raise BackupNotUsable(
-            f"The backup has {_pluralize(backup.partitions, 'partition')}, but the size “{size.slug}” has "
-            f"{_pluralize(size.partitions, 'partition')}. Choose a size with the same number of partitions.",
+            "The backup’s cluster began with another number of partitions than this one "
+            f"({backup.layout.message_partitions} and {row.message_partitions}). Create a new cluster from the backup.",
             field="plan_type",
         )
-
-
-def _describe_layout(nodes: int, partitions: int, replication_factor: int) -> str:
-    replicas = _pluralize(replication_factor, "replica")
-    return f"{_pluralize(nodes, 'node')} with {_pluralize(partitions, 'partition')}, {replicas} of each"
-
-
-def _pluralize(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def parse_stage(value: str) -> Stage:
@@ -223,6 +215,10 @@ def _get_catalogue_row(model: type[Any], slug: str, field: str, **filters: Any) 
         noun = model._meta.verbose_name
         raise InvalidSpec(f"Unknown {noun} “{slug}”. Available: {available or 'none at present'}.", field=field)
     return row
+
+
+def get_size(slug: str) -> Size:
+    return cast(Size, _get_catalogue_row(Size, slug, "plan_type", is_offered=True))
 
 
 def get_release(channel: Channel, version: str) -> Release:
@@ -304,44 +300,6 @@ def validate_revoke_access(row: Cluster) -> ValidatedChange:
     return ValidatedChange(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)
 
 
-def validate_resize(size_slug: str) -> ChangeValidator:
-    """Return a validator for a resize. The node count and memory may change, but not the partitions."""
-
-    def validate(row: Cluster) -> ValidatedChange:
-        size: Size = _get_catalogue_row(Size, size_slug, "plan_type", is_offered=True)
-        before = read.last_observed(row)
-        previous = row.size
-        if size.pk != previous.pk:
-            _require_runnable_size(size, row.release)
-            _require_same_partitions(row, size)
-            limits.require_capacity_to_resize(row, size)
-        row.size = size
-        steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
-        row.size = previous
-        fields = {"size": size, "start_attempts": 0, "start_after": None}
-        fallback = {"previous_size_id": rollouts.fallback_size(row, size.pk)}
-        return ValidatedChange(OperationKind.RESIZE, fields | fallback, describe_changes(row, fields), steps)
-
-    return validate
-
-
-def _require_same_partitions(row: Cluster, size: Size) -> None:
-    kept = (row.partitions, row.size.replication_factor)
-    if kept == (size.partitions, size.replication_factor):
-        return
-    raise UnsupportedChange(
-        f"The size “{size.slug}” has {_describe_layout(size.nodes, size.partitions, size.replication_factor)}, "
-        f"but this cluster has {_describe_layout(row.size.nodes, *kept)}. The numbers of partitions and "
-        "replicas are fixed when a cluster is created. "
-        + (
-            "To change the number of replicas, create a cluster of that size from a backup of this one."
-            if row.partitions == size.partitions
-            else "Create a new cluster of that size and move your processes to it."
-        ),
-        field="plan_type",
-    )
-
-
 def validate_backup(reason: BackupReason) -> ChangeValidator:
     """Return a validator for taking a backup now."""
 
@@ -368,7 +326,7 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
     def validate(row: Cluster) -> ValidatedChange:
         backup = _lock_usable_backup(row.organization_id, backup_id, policy.BackupUse.RESTORE)
         region_choice.require_labels_of(backup, row.region)
-        _require_layout(backup, row.size)
+        _require_layout(backup, row)
         _require_readable(backup, row.release)
         before = read.last_observed(row)
         stale = tuple(replace(node, has_desired_data=False) for node in before.nodes)

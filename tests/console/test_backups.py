@@ -206,9 +206,8 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     text = response.content.decode()
     assert 'value="orders copy"' in text
     assert f'name="from_backup" value="{backup.pk}"' in text
-    assert "Medium" not in text
     form = response.context["form"]
-    assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
+    assert {choice for choice, _ in form.fields["plan_type"].choices} >= {"micro", "small", "medium", "resilient"}
     assert (f"next/{LATER_RELEASE}", f"Next: {LATER_RELEASE}, to test the upgrade") in form.fields["release"].choices
     assert form.initial["release"] == f"stable/{CURRENT_RELEASE}"
     form_data = {

@@ -34,11 +34,11 @@ def test_resize_and_upgrade_are_shown_only_when_available(browser: Browser, alic
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
     Release.objects.filter(pk=LATER_RELEASE).update(is_offered=False)
-    Size.objects.filter(partitions=1).update(is_offered=False)
+    Size.objects.update(is_offered=False)
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) not in text
     assert page("cluster_upgrade", healthy.pk) not in text
-    assert "No other size matches this cluster’s partitions" in text_of(session, page("cluster_resize", healthy.pk))
+    assert "No other size has this cluster’s" in text_of(session, page("cluster_resize", healthy.pk))
     assert "No upgrade is available" in text_of(session, page("cluster_upgrade", healthy.pk))
 
 

@@ -41,6 +41,9 @@ class FakeNode:
     release: str = ""
     healthy: bool = False
     timeline: int = 0
+    is_single: bool = False
+    # It has served with replicas, so it refuses to run alone.
+    has_joined: bool = False
     # (release, timeline) of the rollback data.
     previous: tuple[str, int] | None = None
 
@@ -132,7 +135,7 @@ class FakeRegion:
             else node
             for node in nodes
         )
-        replicas = desired.size.replication_factor
+        replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
         has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
         return replace(
             base,
@@ -167,6 +170,7 @@ class FakeRegion:
             stopping=node.stopping,
             digest=node.digest,
             release=node.release,
+            is_single=node.is_single,
             responds=node.running and not node.stopping,
             healthy=node.running and node.healthy,
             has_desired_data=node.timeline == desired.data.timeline,
@@ -225,12 +229,15 @@ class FakeRegion:
         elif node.release and previous != current and keeps_copy:
             node.previous = previous
         crashes = self.crash_on_start or self.crashing_release == desired.release.version
+        node.is_single = desired.size.replication_factor == 1
+        crashes |= node.is_single and node.has_joined
         if node.timeline != desired.data.timeline:
             cluster.blocked = {}
         node.release, node.timeline = current
         node.digest, node.running, node.stopping = desired.digest, not crashes, False
         is_damaged = node.timeline == self.damaged
         node.healthy = not crashes and not self.slow and not is_damaged
+        node.has_joined |= node.healthy and not node.is_single
         cluster.damage = "Files are damaged." if is_damaged else ""
         cluster.starts += 1
         cluster.last_exit = "The engine exited right after it started." if crashes else cluster.last_exit

@@ -1,4 +1,4 @@
-"""Sizes with several nodes or partitions that only an installation from Flowplane 0.1.0 has."""
+"""Sizes with several nodes or partitions that only an installation from Flowplane 0.1.0 has, and those it lacks."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ LARGER_SIZES = (
     SizeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=640, disk_mib=1024),
     SizeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
 )
+# An existing installation gets these from `bootstrap`, as unavailable.
+LATER_SIZES = frozenset({"single-large", "resilient-6", "resilient-10"})
 
 
 def add_larger_sizes() -> None:

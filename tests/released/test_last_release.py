@@ -25,6 +25,7 @@ from provisioning.domain.catalogue import SIZES
 from tests.e2e.stack import Customer, Stack
 from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import FormerCluster, former_cluster
+from tests.provisioning.sizes import LATER_SIZES
 from tests.released import key
 from tools.scratch import engine_ports, free_ports, reserve_ports, temporary_home
 
@@ -108,7 +109,7 @@ def test_backup_restores_all_rows_and_gets_the_current_catalogue(
 
     catalogue = ada.api("GET", "/catalogue")
     offered = {size["slug"] for size in catalogue["plan_types"] if size["is_available"]}
-    assert offered == {size.slug for size in SIZES} | {"medium", "resilient-4", "large"}
+    assert offered == {size.slug for size in SIZES} - LATER_SIZES | {"medium", "resilient-4", "large"}
     releases = {
         channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
     }

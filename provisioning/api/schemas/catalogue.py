@@ -67,11 +67,17 @@ class PlanTypeSchema(ResponseSchema):
     slug = serializers.CharField(source="row.slug")
     name = serializers.CharField(source="row.name")
     brokers = serializers.IntegerField(source="row.nodes")
-    partitions = serializers.IntegerField(source="row.partitions", help_text="Fixed when a cluster is created.")
+    partitions = serializers.IntegerField(
+        source="row.partitions", help_text="A resize can add partitions, but not remove any."
+    )
     replication_factor = serializers.IntegerField(source="row.replication_factor")
     memory_mib = serializers.IntegerField(source="row.memory_mib")
     disk_mib = serializers.IntegerField(source="row.disk_mib")
     cpu_millis = serializers.IntegerField(source="row.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")
+    estimated_instances = serializers.IntegerField(
+        source="row.estimated_instances",
+        help_text="How many instances of 5 kB can wait, from engine release 1.7.0 on. Derived from the disk.",
+    )
     gateway = serializers.ChoiceField(
         choices=[item.value for item in Gateway],
         help_text="Always embedded: every node serves clients.",

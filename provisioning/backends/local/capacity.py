@@ -45,7 +45,7 @@ def check_capacity(
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
         _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib)
-    if desired.size.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= {*cluster.nodes()}:
+    if desired.size.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
     replicas = desired.size.replication_factor
@@ -60,10 +60,11 @@ def check_capacity(
 
 
 def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings) -> None:
-    """Hold memory and disk for the desired nodes, and for going back to the running ones. Needs the capacity lock.
+    """Hold memory, disk and ports for the desired nodes, and for going back. Needs the capacity lock.
 
     Raises:
         NoCapacity: the cluster needs more than it has, and the machine lacks that.
+        PortTaken: another program uses a port that a single node's replicas will need.
     """
     running = _memory_by_node(cluster)
     wanted = dict.fromkeys(desired.node_ids, desired.size.memory_mib)
@@ -72,10 +73,28 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
     if needed_mib > own_mib:
         _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=own_mib)
     own_disk_mib = _disk_per_node(cluster.ports)
-    if desired.size.disk_mib > own_disk_mib:
-        _require_disk(desired, cluster.nodes(), region)
+    nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
+    if desired.size.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
+        _require_disk(desired, nodes, region)
+    _reserve_ports(desired, cluster, region, settings)
     held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.size.disk_mib, own_disk_mib)}
-    write_json(cluster.reservation, held)
+    write_json(cluster.reservation, held | {"nodes": desired.size.nodes})
+
+
+def _reserve_ports(
+    desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings
+) -> None:
+    """Give a single node's cluster the further ports that replicas need."""
+    if (assigned := read_ports(cluster.ports)) is None:
+        return
+    ports = complete_ports(assigned, desired.size.replication_factor, region, settings.ports)
+    if ports != assigned:
+        require_free(port for port in ports.all if port != ports.grpc)
+        write_json(cluster.ports, read_json(cluster.ports) | ports.to_record(), is_durable=True)
+
+
+def _nodes_with_disk(cluster: ClusterFolder) -> set[NodeFolder]:
+    return {*cluster.nodes(), *map(cluster.node, range(_reserved(cluster.path, "nodes")))}
 
 
 def _reserved(folder: Path, name: str) -> int:
@@ -165,8 +184,9 @@ def _disk_reservations(region: RegionFolder, *, exclude: UUID) -> Iterator[int]:
         with suppress(RegionUnreachable):
             if own_paths.isdisjoint(path.parents) and not _is_stopped_former_engine(path.with_name("engine.json")):
                 disk_mib = _disk_per_node(path)
-                for folder in (path.parent, *path.parent.glob(f"{NODE_PREFIX}*")):
-                    yield _unused_mib(disk_mib, folder / "data")
+                folders = (path.parent, *path.parent.glob(f"{NODE_PREFIX}*"))
+                yield from (_unused_mib(disk_mib, folder / "data") for folder in folders)
+                yield disk_mib * max(0, _reserved(path.parent, "nodes") - len(folders))
 
 
 def _is_stopped_former_engine(path: Path) -> bool:

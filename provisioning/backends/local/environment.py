@@ -48,6 +48,8 @@ def build_environment(
         values["LOG_SERVER_PROGRAM"] = settings.log_server_program
     if desired.size.partitions > 1:
         values["PARTITIONS"] = desired.size.partitions
+    if desired.message_partitions:
+        values["MESSAGE_PARTITIONS"] = desired.message_partitions
     if desired.size.replication_factor > 1:
         values |= _replication_values(desired, cluster, node_id, ports)
     if settings.store is not None:
@@ -69,6 +71,8 @@ def _replication_values(
         "LOG_ROUTES": ",".join(f"{LOOPBACK}:{ports.log_route(log_node)}" for log_node in log_nodes),
         "CLUSTER_SECRET": read_secret(cluster),
         "SHARE_PORT": "yes",
+        # It affects only a first node that still has a single node's data.
+        **({"FROM_SINGLE_NODE": "yes"} if desired.requires_data else {}),
     }
 
 

@@ -38,7 +38,9 @@ class _NodeState:
     """A node's observed state, and its part of the cluster's. The fields are those of `ObservedCluster`."""
 
     node: ObservedNode
+    available: bool = False
     healthy_partitions: int = 0
+    open_partitions: int = 0
     data: TaskState = TaskState.DONE
     data_detail: str = ""
     archive_failure: str = ""
@@ -66,7 +68,6 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         else _NodeState(ObservedNode(folder.node_id))
         for folder in folders
     ]
-    healthy_partitions = max(state.healthy_partitions for state in states)
     data, data_detail = least_advanced((state.data, state.data_detail) for state in states)
     # Reported damage stops the restarts of all nodes.
     is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
@@ -75,8 +76,9 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
     port = next(iter(records.values())).ports.grpc
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
-        available=healthy_partitions >= desired.size.partitions,
-        healthy_partitions=healthy_partitions,
+        available=any(state.available for state in states),
+        healthy_partitions=max(state.healthy_partitions for state in states),
+        open_partitions=max(state.open_partitions for state in states),
         data=data,
         data_detail=data_detail,
         keeps_previous=any(folder.keeps_previous for folder in folders),
@@ -111,7 +113,11 @@ def _observe_node(
     desired: DesiredCluster, cluster: ClusterFolder, folder: NodeFolder, record: EngineRecord
 ) -> _NodeState:
     node = ObservedNode(
-        folder.node_id, digest=record.digest, release=record.release, has_desired_data=record.has_data(desired.data)
+        folder.node_id,
+        digest=record.digest,
+        release=record.release,
+        is_single=record.is_single,
+        has_desired_data=record.has_data(desired.data),
     )
     if not record.is_running():
         return _observe_exited(node, desired, folder, record)
@@ -156,6 +162,8 @@ def _observe_running(
     responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
     return _NodeState(
         replace(node, running=True, responds=responds, healthy=is_healthy, lacks_memory=report.status.lacks_memory),
+        available=takes_clients and report.has_all_leaders(desired.size.partitions),
+        open_partitions=report.open_partitions if takes_clients else 0,
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
         archive_failure=report.archive_failure,
         attention=report.attention,
@@ -169,4 +177,4 @@ def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
     node = replace(state.node, healthy=False, digest="" if can_rejoin else state.node.digest)
     message = with_view_warning(node.release, node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
-    return replace(state, node=node, healthy_partitions=0, waits_for=message)
+    return replace(state, node=node, available=False, healthy_partitions=0, waits_for=message)

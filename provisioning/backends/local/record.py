@@ -29,6 +29,7 @@ class EngineRecord:
     last_exit: str
     timeline: int
     restore_from: str
+    is_single: bool = False
 
     @classmethod
     def read(cls, node: NodeFolder) -> EngineRecord | None:
@@ -60,6 +61,7 @@ class EngineRecord:
                 str(record["last_exit"]),
                 int(record.get("data_epoch", 0)),
                 str(record.get("restore_from", "")),
+                is_single=record.get("replicas") == 1,
             )
         except (KeyError, TypeError, ValueError) as error:
             raise _damage_error(node, repr(error)) from error
@@ -115,6 +117,14 @@ def find_running(node: NodeFolder) -> EngineRecord | None:
     """Return the record of the node's running process, or None. Raises like `EngineRecord.read`."""
     record = EngineRecord.read(node)
     return record if record is not None and record.is_running() else None
+
+
+def has_cluster_data(cluster: ClusterFolder, replicas: int) -> bool:
+    """Return whether empty nodes can be filled: from most replicas, or from a node that has run alone until now."""
+    if cluster.has_data(replicas):
+        return True
+    record = EngineRecord.read(cluster.node(0))
+    return record is not None and record.is_single and cluster.node(0).has_data
 
 
 def read_manifest(cluster: ClusterFolder) -> dict[str, Any]:

@@ -23,7 +23,7 @@ from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
-from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.backends.local.record import EngineRecord, find_running, has_cluster_data
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
@@ -93,7 +93,7 @@ class EngineStarter:
 
     @property
     def _has_data(self) -> bool:
-        return self.cluster.has_data(self.desired.size.replication_factor)
+        return has_cluster_data(self.cluster, self.desired.size.replication_factor)
 
     def _refuse_lost_data(self, nodes: Sequence[NodeFolder]) -> None:
         """Refuse to start on empty folders if the cluster has run before, and too few nodes still have its data."""
@@ -112,6 +112,10 @@ class EngineStarter:
         running = [record for node in self.cluster.nodes() if (record := find_running(node)) is not None]
         if not all(record.has_data(self.desired.data) for record in running):
             raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
+        if running and (self.desired.size.replication_factor == 1 or any(record.is_single for record in running)):
+            raise Temporary(
+                "A single node cannot run beside others. The nodes start once the running ones have stopped."
+            )
         if running:
             self._require_shared_files()
 
@@ -182,6 +186,7 @@ class EngineStarter:
             "epoch": self.fencing_token,
             "ports": ports.grpc,
             "memory_mib": self.desired.size.memory_mib,
+            "replicas": self.desired.size.replication_factor,
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }

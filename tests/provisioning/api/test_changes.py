@@ -45,6 +45,7 @@ def test_three_nodes_are_resized_to_five_without_interruption(api: Api, alice: P
     body = {"plan_type": "resilient-plus"}
     assert api(alice).post(f"{url}?dry_run=true", body, format="json").json()["interrupts_engine"] is False
     assert api(alice).post(url, body, format="json").json()["changes"] == {"plan_type": ["resilient", "resilient-plus"]}
+    assert post_for_error(api(alice), url, {"plan_type": "small"}) == (409, "path_blocked", "plan_type")
 
 
 def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
@@ -61,7 +62,6 @@ def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
-        ({"plan_type": "medium"}, (409, "path_blocked", "plan_type")),
         ({"plan_type": "huge"}, (400, "invalid_spec", "plan_type")),
         ({"plan_type": "a\0b"}, (400, "invalid_request", "plan_type")),
         ({}, (400, "invalid_request", "plan_type")),

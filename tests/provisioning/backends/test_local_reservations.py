@@ -1,9 +1,13 @@
 """A local cluster's memory and disk stay its own while it restarts."""
 
+import shutil
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from common.errors import Temporary
+from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.stopping import kill_node
 from provisioning.errors import NoCapacity, RegionUnreachable
 from tests.provisioning.backends.conftest import SMALL, LocalHarness, wait_until
@@ -84,3 +88,25 @@ def test_a_record_without_a_process_is_damaged_only_while_its_node_runs(harness,
 
     kill_node(node)
     assert harness.start(cluster).is_running()
+
+
+def test_a_single_node_holds_the_disk_and_ports_of_its_replicas_and_stops_before_they_start(
+    harness, cluster, monkeypatch
+):
+    grown = replace(cluster, size=replace(SMALL, nodes=3, replication_factor=3, memory_mib=256), requires_data=True)
+    address, disk = harness.backend.observe(cluster).endpoint, SimpleNamespace(free=1200 * 2**20)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: disk)
+    with pytest.raises(NoCapacity, match="disk"):
+        reserve_and_stop(harness, grown)
+    with pytest.raises(Temporary, match="single node"):
+        harness.start(grown)
+
+    disk.free = 1300 * 2**20
+    reserve_and_stop(harness, grown)
+    assert len(read_ports(harness.folder(grown).ports).blocks) == 2
+    with pytest.raises(NoCapacity, match="disk"):
+        harness.start(harness.desired(size=replace(SMALL, memory_mib=1)))
+    disk.free = 0
+    harness.start(grown)
+    observed = harness.backend.observe(grown)
+    assert ([node.running for node in observed.nodes], observed.endpoint) == ([True] * 3, address)

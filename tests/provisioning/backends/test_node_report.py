@@ -27,3 +27,10 @@ def test_only_a_number_is_read_about_alerts(sent, read):
     response = SimpleNamespace(content={"state": "serving", "reason": "", "attention": sent})
     report = Node(SimpleNamespace(request=lambda *_, **__: response)).report()
     assert (report.status, report.attention) == (NodeStatus.SERVING, read)
+
+
+@pytest.mark.parametrize(("runs", "led", "expected"), [(3, 3, True), (6, 5, False), (10, 10, True), (0, 3, False)])
+def test_a_node_is_judged_by_the_partitions_that_it_runs(runs, led, expected):
+    content = {"state": "serving", "reason": "", "partitions": [{}] * runs, "healthy_partitions": led}
+    report = Node(SimpleNamespace(request=lambda *_, **__: SimpleNamespace(content=content))).report()
+    assert report.has_all_leaders(6) is expected

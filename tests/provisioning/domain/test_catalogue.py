@@ -20,7 +20,7 @@ from tests.provisioning.helpers import (
     reconcile_until_idle,
     reloaded,
 )
-from tests.provisioning.sizes import LARGER_SIZES
+from tests.provisioning.sizes import LARGER_SIZES, LATER_SIZES
 
 VERSIONS = {release.version: release for release in RELEASES}
 
@@ -62,7 +62,9 @@ def offered_sizes() -> dict[str, tuple[str, int, int]]:
 def test_a_migrated_catalogue_offers_the_sizes_of_a_new_installation() -> None:
     Size.objects.exclude(slug__in=("small", "small-plus")).delete()
     migrate_catalogue()
-    assert offered_sizes() == {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in SIZES}
+    assert offered_sizes() == {
+        size.slug: (size.name, size.memory_mib, size.disk_mib) for size in SIZES if size.slug not in LATER_SIZES
+    }
 
 
 @pytest.mark.django_db
