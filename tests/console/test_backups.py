@@ -244,7 +244,7 @@ def test_a_copy_can_have_a_release_that_the_backup_downgrades_to(
 
 
 def test_a_backup_without_a_compatible_size_shows_a_warning(browser: Browser, alice: Person, healthy: Cluster) -> None:
-    backup = make_backup(healthy, partitions=7)
+    backup = make_backup(healthy, partitions=11)
     text = text_of(browser(alice), f"{page('cluster_new')}?from_backup={backup.pk}")
     assert "No available configuration fits this backup" in text
 

@@ -120,7 +120,7 @@ def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy
 @pytest.mark.parametrize(
     ("name", "form_data", "message"),
     [
-        ("resize", {"generation": 1, "plan_type": "medium"}, "medium is not one of the available choices"),
+        ("resize", {"generation": 1, "plan_type": "huge"}, "huge is not one of the available choices"),
         ("resize", {"generation": 4, "plan_type": "small-plus"}, "has changed since you read it"),
         ("upgrade", {"generation": 1, "release": "9.9"}, "9.9 is not one of the available choices"),
         ("upgrade", {"generation": 1}, "This field is required"),

@@ -28,6 +28,7 @@ def test_sizes_are_a_table_of_figures(browser, alice):
     assert rows["Resilient plus"][:3] == ["Keeps running if a node fails", "5", "3"]
     assert rows["Small"][:3] == ["Stops while a node restarts", "1", "1"]
     assert (rows["Micro"][5], rows["Small"][5]) == ("0.1", "0.2")
+    assert "26,000" in rows["Small"]
 
 
 def test_a_healthy_cluster_shows_its_layout_and_no_conditions(browser, alice, orders):

@@ -145,15 +145,10 @@ def test_slow_removal_is_polled_at_the_removal_interval(
         assert seconds <= delay < seconds + 20
 
 
-def test_resize_to_different_partitions_is_rejected_with_a_message(
-    alice: Person, three_nodes: Cluster, healthy: Cluster
-) -> None:
-    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, size="medium")
-    assert error.code == "path_blocked"
-    assert "1 node with 3 partitions" in error.message
-    assert "partitions and replicas are fixed" in error.message
+def test_resize_to_fewer_partitions_is_rejected_with_a_message(alice: Person, three_nodes: Cluster) -> None:
     error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=three_nodes.pk, size="small")
-    assert "3 nodes with 3 partitions, 3 replicas of each" in error.message
+    assert error.code == "path_blocked"
+    assert "It has 3 partitions, and none can be removed. Nor can it go back to one node." in error.message
     assert reloaded(three_nodes).size_id == "resilient"
 
 
@@ -629,12 +624,12 @@ def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region:
     assert copy.release_id == LATER_RELEASE
 
 
-def test_restore_requires_the_same_partition_count(alice: Person, healthy: Cluster, three_nodes: Cluster) -> None:
+def test_restore_requires_the_same_original_partitions(alice: Person, healthy: Cluster, three_nodes: Cluster) -> None:
     backup = create_backup(alice, healthy)
     arguments = {"actor": alice.actor, "cluster_id": three_nodes.pk, "backup_id": backup.pk}
     error = expect_error(services.restore_backup, **arguments)
     assert error.code == "backup_not_usable"
-    assert "has 1 partition, but the size “resilient” has 3 partitions" in error.message
+    assert "began with another number of partitions than this one (1 and 3)" in error.message
 
 
 def test_clone_can_have_more_nodes_and_replicas(alice: Person, region: FakeRegion) -> None:

@@ -183,11 +183,5 @@ def test_backups_from_before_and_after_keep_the_partitions_of_messages(alice, re
     assert settle(create_healthy(alice, replace(request, size="resilient-10")), region) == ("resilient-10", 5, 10, 1)
 
 
-def test_a_cluster_that_began_with_other_partitions_takes_no_such_backup(alice, cluster):
-    backup, other = create_backup(alice, cluster), create_healthy(alice, cluster_request(name="other", size="medium"))
-    error = expect_error(services.restore_backup, actor=alice.actor, cluster_id=other.pk, backup_id=backup.pk)
-    assert "Create a new cluster from the backup" in error.message
-
-
 def test_a_size_says_how_much_it_holds():
     assert [Size.objects.get(pk=slug).estimated_instances for slug in ("small", "resilient-10")] == [26_000, 1_000_000]

@@ -210,7 +210,7 @@ def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backu
 @pytest.mark.parametrize(
     ("overrides", "expected"),
     [
-        ({"plan_type": "medium"}, (409, "backup_not_usable", "plan_type")),
+        ({"plan_type": "small"}, (409, "backup_not_usable", "plan_type")),
         ({"from_backup": "newest"}, (400, "invalid_request", "from_backup")),
         ({"from_backup": str(uuid4())}, (404, "not_found", "")),
     ],
@@ -218,6 +218,7 @@ def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backu
 def test_invalid_clone_request_is_rejected(
     api: Api, alice: Person, backup: Backup, overrides: Any, expected: tuple[int, str, str]
 ) -> None:
+    Backup.objects.filter(pk=backup.pk).update(partitions=3)
     body = cluster_body(**{"name": "copy", "channel": "next", "from_backup": str(backup.pk), **overrides})
     assert error_of(api(alice).post(CLUSTERS, body, format="json")) == expected
 

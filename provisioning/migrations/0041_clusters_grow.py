@@ -4,7 +4,7 @@ from django.db import migrations, models
 
 
 class Migration(migrations.Migration):
-    dependencies = [("provisioning", "0038_meter_all_managed_releases")]
+    dependencies = [("provisioning", "0040_limits_above_present_use")]
 
     operations = [
         migrations.AddField(
