@@ -83,6 +83,10 @@ class Cluster:
         return json.loads((self.stored / "1" / str(number) / "manifest.json").read_text())
 
 
+def with_size(slug):
+    return {"plan_type": slug}
+
+
 def mark_time():
     """Return a time after all earlier commands and before all later ones. The log's times are whole milliseconds."""
     time.sleep(0.01)

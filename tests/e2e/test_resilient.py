@@ -26,6 +26,7 @@ from tests.e2e.clusters import (
     roll,
     running_cluster,
     steps_of,
+    with_size,
 )
 from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
@@ -85,10 +86,6 @@ def beginning(cluster, ledger):
 def engine(stack, cluster):
     with connect(stack, cluster) as client:
         yield client
-
-
-def with_size(slug):
-    return {"plan_type": slug}
 
 
 def list_connections(process):

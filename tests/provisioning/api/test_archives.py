@@ -333,7 +333,8 @@ def test_dry_runs_and_refusals_write_nothing(
     assert error_of(copy(stranger, archived, as_of))[1] == "not_found"
     assert error_of(restore(client, archived, ago(hours=7), **{"If-Match": '"99"'}))[1] == "stale_generation"
     assert error_of(copy(client, archived, as_of, name=archived.name))[1] == "name_taken"
-    assert copy(client, archived, as_of, "?dry_run=true", plan_type="resilient").status_code == 200
+    larger = {"plan_type": "resilient"}
+    assert copy(client, archived, as_of, "?dry_run=true", **larger).status_code == 200
     assert error_of(restore(client, archived, ago(minutes=55))) == (409, "backup_not_usable", "release")
     assert error_of(restore(client, archived, ago(minutes=45))) == (409, "backup_not_usable", "as_of")
     assert (region.store.objects, fingerprint_rows(archived.organization)) == before
