@@ -1,7 +1,8 @@
 """The control plane's error hierarchy. Each branch defines whether to retry and what the customer may read.
 
 `message` is public: it says what went wrong and what to do. `internal` is only logged. Subclasses live in each app's
-`errors.py`. Only `config.web.problems` and the reconciler's error boundary translate them.
+`errors.py`. Only `config.web.problems` and the reconciler's error boundary translate them. That boundary shows a
+region's own message only to operators (`provisioning.domain.operator_notes`).
 """
 
 from __future__ import annotations

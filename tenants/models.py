@@ -41,7 +41,7 @@ class User(AbstractBaseUser, PermissionsMixin):
     is_staff = models.BooleanField(default=False, verbose_name="operator")
     date_joined = models.DateTimeField(db_default=Now(), editable=False)
     max_free_organizations = models.PositiveIntegerField(
-        null=True, blank=True, help_text="Empty: the installation’s limit, FLOWPLANE_FREE_ORGANIZATIONS."
+        null=True, blank=True, help_text="Empty: the installation’s limit."
     )
 
     objects = UserManager()

@@ -60,8 +60,8 @@ def convert_html(html: str, xml: str, created_at: datetime) -> bytes:
         is_missing = result.returncode == pdf_writer.LIBRARY_MISSING
         cause = "This server lacks the library Pango" if is_missing else "The program that writes PDFs failed"
         raise PdfUnavailable(
-            f"{cause}, so there is no PDF. Tell an operator. The invoice’s page and its other downloads still work.",
-            internal=result.stderr.decode(errors="replace")[-2000:],
+            "The PDF cannot be made. Tell an operator. The invoice’s page and its other downloads still work.",
+            internal=f"{cause}: {result.stderr.decode(errors='replace')[-2000:]}",
         )
     return result.stdout
 

@@ -14,6 +14,7 @@ from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
 from provisioning import selectors
 from provisioning.domain.enums import BackupState
+from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
 from tenants.actor import Actor
@@ -65,7 +66,9 @@ def _failed_backups(actor: Actor) -> Iterator[Notification]:
     for row, failed_at in notices.failed_backups(actor, SHOWN_FOR):
         what = "a backup" if row.state == BackupState.FAILED else "a restore test"
         title, url = f"{row.cluster.name}: {what} has failed", reverse("console:backup", args=[row.pk])
-        yield Notification(f"backup/{row.pk}/{failed_at}", title, "stops", url, row.error_message, failed_at)
+        yield Notification(
+            f"backup/{row.pk}/{failed_at}", title, "stops", url, without_notes(row.error_message), failed_at
+        )
 
 
 def _expiring_credentials(actor: Actor) -> Iterator[Notification]:

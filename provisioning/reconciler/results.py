@@ -8,14 +8,16 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
+from provisioning.domain.operator_notes import word_error
 from provisioning.domain.placement import format_minute
-from provisioning.domain.spec import ObservedCluster
+from provisioning.domain.spec import ObservedCluster, ReleaseState
 from provisioning.errors import (
     ClusterQuarantined,
     DataDamaged,
     DataMissing,
     NoCapacity,
     RegionUnreachable,
+    ReleaseUnavailable,
     ResizeFailed,
 )
 from provisioning.planner import (
@@ -46,13 +48,16 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
 
 
 def waiting_message(action: Action, observed: ObservedCluster) -> str:
+    release_detail = observed.release_detail
+    if observed.release is ReleaseState.FAILED:
+        release_detail = word_error(ReleaseUnavailable.code, release_detail)
     details = {
-        StepKind.PREPARE_RELEASE: observed.release_detail,
+        StepKind.PREPARE_RELEASE: release_detail,
         StepKind.RESTORE_DATA: observed.data_detail,
         StepKind.TAKE_BACKUP: observed.backup_detail,
         StepKind.REPAIR_DRIFT: f"Changed objects are being repaired: {observed.drift}.",
     }
-    message = details.get(action.step, "") or observed.waits_for or observed.release_detail
+    message = details.get(action.step, "") or observed.waits_for or release_detail
     return message or ("The cluster’s resources are being deleted." if isinstance(action, RemoveCluster) else "")
 
 
@@ -85,7 +90,7 @@ def temporary_failure(
         if not resumes_smaller:
             return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
-    message, unreachable_since = error.message, inputs.situation.region.unreachable_since
+    message, unreachable_since = word_error(error.code, error.message), inputs.situation.region.unreachable_since
     if isinstance(error, RegionUnreachable) and unreachable_since is not None:
         message += f" It has been unreachable since {format_minute(unreachable_since)}."
     return ReconcileResult(observed, action, error_code=error.code, error_message=message, due_in_seconds=seconds)
@@ -105,7 +110,7 @@ def permanent_failure(
         observed,
         action,
         error_code=error.code,
-        error_message=error.message,
+        error_message=word_error(error.code, error.message),
         is_permanent=is_permanent and not is_rolled_back,
         is_rolled_back=is_rolled_back,
         due_in_seconds=delays.after_failure(action, observed) if is_permanent else delays.MAX_BACKOFF_SECONDS,
@@ -119,11 +124,12 @@ def _failed_resize(
     assert inputs.resize is not None
     lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(observed and observed.damage)
     data = "" if lacks_data else ", with its data"
+    cause = word_error(error.code, error.message)
     return ReconcileResult(
         observed,
         action,
         error_code=error.code,
-        error_message=f"{error.message} The cluster goes back to the size “{inputs.resize.previous}”{data}.",
+        error_message=f"{cause} The cluster goes back to the size “{inputs.resize.previous}”{data}.",
         is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
         reverts_size=True,
         due_in_seconds=0.0,

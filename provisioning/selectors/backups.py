@@ -17,6 +17,7 @@ from provisioning.domain.enums import (
     OperationKind,
     OperationState,
 )
+from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import BackupSituation
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
@@ -32,6 +33,11 @@ class BackupDetail:
     row: Backup
     drill_id: UUID | None
     is_cancelled: bool = False
+
+    @property
+    def error_message(self) -> str:
+        """Why it or its last restore test failed, as the team reads it."""
+        return without_notes(self.row.error_message)
 
     @property
     def is_of_former_engine(self) -> bool:

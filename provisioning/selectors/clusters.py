@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cache, lru_cache
 from itertools import islice
@@ -25,6 +25,7 @@ from provisioning.domain.enums import (
     summarize,
 )
 from provisioning.domain.former import FormerHook
+from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.releases import is_managed, version_order
 from provisioning.domain.situation import Situation
 from provisioning.domain.spec import Lifecycle
@@ -205,6 +206,10 @@ def _build_cluster(values: Sequence[Any]) -> Cluster:
     return cast(Cluster, row)
 
 
+def _for_team(condition: Condition) -> Condition:
+    return replace(condition, message=without_notes(condition.message)) if condition.message else condition
+
+
 def _cluster_detail(row: Cluster) -> ClusterDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     # Only one upgrade or downgrade can be in progress.
@@ -214,7 +219,7 @@ def _cluster_detail(row: Cluster) -> ClusterDetail:
         row,
         situation=situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind),
         phase=phase_of(row),
-        conditions=conditions.from_json(row.conditions),
+        conditions=tuple(map(_for_team, conditions.from_json(row.conditions))),
         current_operation_id=annotated.open_operation_id,
         upgrades=sorted(filter(has_release, annotated.upgrades), key=version_order) if may_move else (),
         downgrades=sorted(filter(has_release, annotated.downgrades), key=version_order, reverse=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cache
@@ -25,6 +25,7 @@ from provisioning.domain.enums import (
     StepKind,
     StepState,
 )
+from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.situation import OperationSituation, Situation
 from provisioning.domain.spec import (
     Lifecycle,
@@ -162,7 +163,7 @@ def operation(actor: Actor, operation_id: UUID) -> OperationDetail:
 
 
 def operations_across_organizations(rows: QuerySet[Operation]) -> list[OperationDetail]:
-    """Return these operations as their owners see them, for the operator site. At most three queries."""
+    """Return these operations with their notes for operators. At most three queries."""
     found = list(_with_steps(rows))
     seconds: dict[tuple[UUID, str], list[float]] = defaultdict(list)
     if busy := list({row.organization_id for row in found if row.state in OPEN_STATES}):
@@ -173,7 +174,7 @@ def operations_across_organizations(rows: QuerySet[Operation]) -> list[Operation
     baselines = {
         owner: {kind: verdicts.baseline_of(kind, seconds[owner, kind]) for kind in StepKind} for owner in owners
     }
-    return [_operation_detail(row, list(row.steps.all()), baselines[row.organization_id]) for row in found]
+    return [_operation_detail(row, list(row.steps.all()), baselines[row.organization_id], word=str) for row in found]
 
 
 def baselines_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Baseline | None]:
@@ -224,14 +225,14 @@ def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     )
 
 
-def _step_detail(step: OperationStep, now: datetime) -> StepDetail:
+def _step_detail(step: OperationStep, now: datetime, word: Callable[[str], str]) -> StepDetail:
     end = step.finished_at or now
     kind = StepKind(step.kind)
     return StepDetail(
         kind=kind,
         title=STEP_TITLES.get(kind, kind.replace("_", " ").capitalize()),
         state=StepState(step.state),
-        waits_for=step.waits_for,
+        waits_for=word(step.waits_for),
         started_at=step.started_at,
         finished_at=step.finished_at,
         seconds=(end - step.started_at).total_seconds() if step.started_at else None,
@@ -240,11 +241,15 @@ def _step_detail(step: OperationStep, now: datetime) -> StepDetail:
 
 
 def _operation_detail(
-    row: Operation, step_rows: Sequence[OperationStep], baselines: Mapping[StepKind, verdicts.Baseline | None]
+    row: Operation,
+    step_rows: Sequence[OperationStep],
+    baselines: Mapping[StepKind, verdicts.Baseline | None],
+    *,
+    word: Callable[[str], str] = without_notes,
 ) -> OperationDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     now: datetime = annotated.now
-    steps = [_step_detail(step, now) for step in step_rows]
+    steps = [_step_detail(step, now, word) for step in step_rows]
     state, kind = OperationState(row.state), OperationKind(row.kind)
     current = next((step for step in steps if step.state in (StepState.RUNNING, StepState.FAILED)), None)
     finished = sum(step.state in PASSED_STEPS for step in steps)
@@ -276,7 +281,7 @@ def _operation_detail(
             finished=finished,
             step_seconds=running_seconds,
         ),
-        waits_for=_waits_for(row, current),
+        waits_for=word(_waits_for(row, current)),
         spec_generation=row.spec_generation,
         actor_kind=row.actor_kind,
         actor_label=row.actor_label,
@@ -284,7 +289,7 @@ def _operation_detail(
         started_at=row.started_at,
         finished_at=row.finished_at,
         error_code=row.error_code,
-        error_message=row.error_message,
+        error_message=word(row.error_message),
         attempts=row.attempts,
         steps=steps,
         situation=operation_situation_of(row, step_rows),

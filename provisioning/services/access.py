@@ -116,7 +116,8 @@ def trust_file(name: str) -> bytes:
     """Return one of the files in `trust`. Raises `Temporary` if this process cannot read the CA certificate."""
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise Temporary(
-            "Flowplane cannot read its authority’s certificate. An operator has to check FLOWPLANE_CA_CERT_FILE.",
+            "Flowplane cannot read its authority’s certificate. Tell an operator.",
+            internal="Check FLOWPLANE_CA_CERT_FILE.",
             retry_after_seconds=60,
         )
     return trust.build_files(authority)[name]

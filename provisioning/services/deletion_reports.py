@@ -14,6 +14,7 @@ from django.db.models import QuerySet
 
 from provisioning import selectors as read
 from provisioning.backends.engine.expiry import RETENTION_MARGIN
+from provisioning.backends.engine.store import LOCKED
 from provisioning.domain.enums import BackupState, OperationKind, OperationState, StepKind
 from provisioning.domain.placement import format_minute
 from provisioning.models import Backup, Cluster, Operation, OperationStep
@@ -68,7 +69,7 @@ def update_deletion_report(
         return
     # A forced deletion may have no report, and one from an earlier release lacks keys.
     before = {**EMPTY_REPORT, **(operation.deletion_report or {})}
-    report = before | {"store_error": error_message}
+    report = before | {"store_error": _for_team(error_message)}
     if has_archive is None:
         if before["store_emptied_at"]:
             return
@@ -96,6 +97,13 @@ def is_purged(row: Cluster) -> bool:
 def archive_expires_at(row: Cluster, last_point_at: datetime) -> datetime:
     """Return when the last restore point of a deleted cluster expires. The next cleanup then deletes the archive."""
     return last_point_at + timedelta(days=row.archive_days) + RETENTION_MARGIN
+
+
+def _for_team(store_error: str) -> str:
+    """A lock concerns the team, whose data it keeps. Operators read other causes on the cluster's or orphan's page."""
+    if not store_error or store_error.startswith(LOCKED.partition("{}")[0]):
+        return store_error
+    return "The backup store has not deleted everything yet. Flowplane keeps trying."
 
 
 def _deletion_of(row: Cluster) -> QuerySet[Operation]:

@@ -123,9 +123,10 @@ def _verified_address(login: SocialLogin) -> str:
         )
     (address,) = login.email_addresses
     if not address.verified:
+        log.warning("company sign-in failed: no email_verified. If that is usual, set FLOWPLANE_OIDC_TRUSTED_DOMAINS")
         raise NotPermitted(
-            f"Your company's sign-in provider does not confirm that {address.email} is yours. Verify it there. If it "
-            "confirms no addresses at all, an operator must set FLOWPLANE_OIDC_TRUSTED_DOMAINS."
+            f"Your company's sign-in provider does not confirm that {address.email} is yours. Verify it there. If you "
+            "cannot, tell an operator."
         )
     return str(address.email)
 

@@ -9,9 +9,7 @@ class Migration(migrations.Migration):
         migrations.AddField(
             model_name="user",
             name="max_free_organizations",
-            field=models.PositiveIntegerField(
-                null=True, blank=True, help_text="Empty: the installation’s limit, FLOWPLANE_FREE_ORGANIZATIONS."
-            ),
+            field=models.PositiveIntegerField(null=True, blank=True, help_text="Empty: the installation’s limit."),
         ),
         migrations.AddField(
             model_name="organization", name="first_owner_id", field=models.UUIDField(editable=False, null=True)

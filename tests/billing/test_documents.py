@@ -163,14 +163,15 @@ def test_an_invoice_that_the_standard_cannot_express_has_no_xml(price_books, det
         write_xml(bill(**details))
 
 
-def test_without_pango_only_the_pdf_is_missing(alice, browser, tmp_path, monkeypatch):
+def test_without_pango_only_the_pdf_is_missing(alice, browser, tmp_path, monkeypatch, caplog):
     Seller.objects.create(**GERMAN_SELLER)
     invoice, session = make_invoice(alice.organization), browser(alice)
     for name in ("libpango-1.0.so", "libpango-1.0.so.0"):
         (tmp_path / name).touch()
     monkeypatch.setenv("LD_LIBRARY_PATH", str(tmp_path))
 
-    assert "lacks the library Pango" in session.get(f"/invoices/{invoice.pk}/pdf").text
+    assert "The PDF cannot be made" in session.get(f"/invoices/{invoice.pk}/pdf").text
+    assert "lacks the library Pango" in caplog.text
     assert session.get(f"/invoices/{invoice.pk}/xml").status_code == 200
 
 

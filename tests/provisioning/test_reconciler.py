@@ -14,6 +14,7 @@ from django.test.utils import CaptureQueriesContext
 
 from provisioning import planner, reconciler, selectors, services, workqueue
 from provisioning.domain.enums import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning.domain.operator_notes import TEAM_TEXTS
 from provisioning.domain.spec import ObservedCluster, ObservedNode, ReleaseState
 from provisioning.domain.verdicts import PRIORS, Baseline, Verdict
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
@@ -216,7 +217,7 @@ def test_a_temporary_failure_is_shown_and_retried(
         reconciler.reconcile_once(cluster.pk)
         view = latest_operation(cluster, alice)
         statuses.append((view.verdict, view.waits_for))
-    assert (Verdict.NEEDS_US, "Memory: 640 MiB are needed and 100 MiB are free.") in statuses
+    assert (Verdict.NEEDS_US, TEAM_TEXTS["no_capacity"]) in statuses
     reconcile_until_idle(cluster)
     assert latest_operation(cluster, alice).state is OperationState.SUCCEEDED
     assert region.starts == 1
@@ -262,7 +263,7 @@ def test_a_damaged_archive_stalls_until_a_retry(alice: Person, cluster: Cluster,
     reconcile_until_idle(cluster)
     failed = latest_operation(cluster, alice)
     assert (failed.state, failed.error_code) == (OperationState.FAILED, "release_unavailable")
-    assert failed.error_message == "The archive is damaged."
+    assert failed.error_message == TEAM_TEXTS["release_unavailable"]
     assert failed.verdict is Verdict.NEEDS_US
     assert failed.can_retry
     assert Cluster.objects.get(pk=cluster.pk).due_at is None

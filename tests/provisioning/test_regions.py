@@ -20,6 +20,7 @@ from common.errors import Conflict, Permanent
 from provisioning import executor, selectors, services
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.enums import ConditionType, OperationState, RegionState
+from provisioning.domain.operator_notes import TEAM_TEXTS
 from provisioning.domain.spec import ReleaseState
 from provisioning.errors import InvalidSpec, NoRegionAvailable, RegionUnreachable
 from provisioning.models import Cluster, Operation, Region
@@ -368,7 +369,7 @@ def test_unreachable_region_is_recorded_with_its_reason_and_recovers(team: Perso
     assert region.verbs() == ["publish_keys"], "an unreachable region only gets record reads and key updates"
     reconcile_repeatedly(cluster, times=1)
     message = selectors.operation(team.actor, cluster.operations.get().pk).error_message
-    assert message == f"The region is unreachable. It has been unreachable since {since:%Y-%m-%d %H:%M} UTC."
+    assert message == f"{TEAM_TEXTS['region_unreachable']} It has been unreachable since {since:%Y-%m-%d %H:%M} UTC."
     periodic.sync_region_records()
     assert get_region().unreachable_since == since
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() + timedelta(minutes=5))

@@ -33,7 +33,7 @@ def test_the_files_can_be_downloaded_anonymously(authority, anonymous, db):
     assert all(certificate in files[trust.TRUST_STORE] for certificate in expected)
     assert b"PRIVATE KEY" not in b"".join(files.values())
     authority.unlink()
-    assert "FLOWPLANE_CA_CERT_FILE" in anonymous.get("/api/v1/trust/ca.pem").json()["detail"]
+    assert "cannot read its authority’s certificate" in anonymous.get("/api/v1/trust/ca.pem").json()["detail"]
 
 
 def test_published_files_count_only_for_the_current_authority(authority):

@@ -11,6 +11,7 @@ from http import HTTPStatus
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef, DesiredData, TaskState
 
 # A node responds within milliseconds, even under load.
@@ -43,9 +44,9 @@ _RESTART_HINT = "Suspend the cluster and resume it, then try again."
 _TRANSFER_FAILURES = {
     "no_store": f"The engine was started before its region had a backup store. {_RESTART_HINT}",
     "store_unreachable": "The engine cannot reach the backup store. Try again when an operator has checked it.",
-    "store_refused": (
-        "The backup store denies the engine access. An operator must check the store's keys and bucket. Suspend and "
-        "resume the cluster to apply new ones."
+    "store_refused": with_note(
+        "The backup store denies the engine access. Try again when an operator has checked it.",
+        "Check the store's keys and bucket. The cluster needs a restart to apply new ones.",
     ),
     "backup_missing": "The backup store does not have this backup any more. Choose another one.",
     "erasures_locked": "No sealing key opens the erasures of this backup. An operator must add the earlier key.",
@@ -64,8 +65,8 @@ _ARCHIVE_FAILURES = {
     "disk_full": "The engine's disk is full.",
     "timed_out": "The backup store is too slow.",
 }
-_OTHER_ARCHIVE_FAILURE = "The engine's log names the cause."
-_OTHER_FAILURE = "The engine could not copy the backup. See its log for the cause."
+_OTHER_ARCHIVE_FAILURE = with_note("The cause is unknown.", "The engine's log names the cause.")
+_OTHER_FAILURE = with_note("The engine could not copy the backup.", "See its log for the cause.")
 
 
 class NodeStatus(StrEnum):
@@ -112,13 +113,15 @@ _STATUS_MESSAGES = {
         "or choose a larger size."
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
-    NodeStatus.LOG_UNAVAILABLE: (
+    NodeStatus.LOG_UNAVAILABLE: with_note(
         "A node cannot reach a majority of the cluster's log servers. No data is lost. It resumes when they are back. "
-        "If that lasts, an operator must follow the runbook: “The log is unavailable”."
+        "If that lasts, an operator must act.",
+        "Follow the runbook: “The log is unavailable”.",
     ),
-    NodeStatus.LOG_LOST_RECORDS: (
+    NodeStatus.LOG_LOST_RECORDS: with_note(
         "The engine's log has lost acknowledged records, so the engine has stopped the affected partitions and keeps "
-        "what it knows of them. An operator must follow the runbook: “The log has lost records”."
+        "what it knows of them. An operator must act.",
+        "Follow the runbook: “The log has lost records”.",
     ),
     NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding yet.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",
@@ -217,7 +220,9 @@ class Node:
     def _command(self, path: str) -> None:
         response = self.client.request("POST", path, timeouts=TIMEOUTS)
         if response is not None and response.status == HTTPStatus.NOT_FOUND:
-            raise Permanent(f"This engine was started before backups were supported. {_RESTART_HINT}")
+            raise Permanent(
+                with_note(f"This engine was started before backups were supported. {_RESTART_HINT}", "Restart it.")
+            )
         if response is None or response.status != HTTPStatus.OK:
             raise Temporary("The engine is not responding or is not ready.")
 

@@ -26,6 +26,7 @@ from urllib3.exceptions import HTTPError, SSLError
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning.backends.engine.bucket import MAX_REMOVALS, Version
 from provisioning.backends.engine.names import parse_id
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
 
 # minio is slow to load and most processes never need it, so it is imported lazily.
@@ -96,8 +97,10 @@ def require_store(store: BackupStore | None) -> BackupStore:
     """Return a region's store, or raise `NoBackupStore` if it has none."""
     if store is None:
         raise NoBackupStore(
-            "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
-            "suspend and resume the cluster."
+            with_note(
+                "The region has no backup store. Ask an operator to set one up.",
+                "Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then suspend and resume the cluster.",
+            )
         )
     return store
 

@@ -11,6 +11,7 @@ from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.kinds import SECRET, Object, meta, secret_entry
 from provisioning.backends.kubernetes.names import CLUSTER_SECRET, labels_of
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.operator_notes import with_note
 
 _KEY = "secret"
 
@@ -44,6 +45,9 @@ def ensure_cluster_secret(api: Api, fenced: FencedNamespace, workload: Workload)
 def lost_secret_error() -> Permanent:
     """Return the error for a deleted cluster secret. With a new one, a restarted node could not join the others."""
     return Permanent(
-        f"The Secret {CLUSTER_SECRET} was deleted in the region. Running nodes keep serving, but none can "
-        "restart. Suspend the cluster and resume it: all nodes then start with a new secret."
+        with_note(
+            "The nodes’ shared secret is lost. Running nodes keep serving, but none can restart. "
+            "Suspend the cluster and resume it: all nodes then start with a new secret.",
+            f"The Secret {CLUSTER_SECRET} was deleted in the region.",
+        )
     )

@@ -21,6 +21,7 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import (
     DesiredCluster,
     Endpoint,
@@ -243,7 +244,7 @@ class Observation:
             waiting = "" if pod.is_ready else "The engine is waiting for its readiness probe."
             return self._status(node_id).message or waiting
         if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
-            advice = "An operator can delete its claim and pod; it then copies from the other nodes."
+            advice = with_note("An operator can replace it from the other nodes.", "Delete its claim and pod.")
             return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
         message = pod.explain_wait()
         return self._add_warning(message) if message == STARTING_MESSAGE else message
@@ -259,8 +260,8 @@ class Observation:
             return message
         warning = str(latest.get("message", ""))
         if "exceeded quota" in warning:
-            return f"The region's quota does not allow the engine's pods: {format_message(warning)}"
-        return f"{message.removesuffix('.')}: {format_message(warning)}"
+            return with_note("The region's quota does not allow the engine's pods.", format_message(warning))
+        return with_note(message, format_message(warning))
 
     def _endpoint(self) -> Endpoint | None:
         port = self._port()
@@ -289,4 +290,4 @@ def _explain_terminating(namespace: Object) -> str:
     blocker = next((active[kind] for kind in _BLOCKING_CONDITIONS if kind in active), None)
     if blocker is None:
         return "The cluster's namespace is being deleted."
-    return f"The cluster's namespace cannot be deleted yet: {format_message(str(blocker.get('message', '')))}"
+    return with_note("The cluster's namespace cannot be deleted yet.", format_message(str(blocker.get("message", ""))))

@@ -13,6 +13,7 @@ from typing import Any
 from provisioning.backends.engine.node import explain_exit, restore_from
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, TIMELINE
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
@@ -170,13 +171,15 @@ class Pod:
         if scheduled.get("status") == "False":
             message = str(scheduled.get("message", ""))
             if any(word in message.lower() for word in _VOLUME_KEYWORDS):
-                return f"The engine is waiting for its volume: {format_message(message)}"
-            return f"The engine cannot be scheduled: {format_message(message)}"
+                return with_note("The engine is waiting for its volume.", format_message(message))
+            return with_note("The engine cannot be scheduled.", format_message(message))
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
         if self.lacks_image:
-            return f"The engine is waiting for its image, which the region cannot pull: {self.engine.get('image')}."
+            return with_note(
+                "The engine is waiting for its image, which the region cannot pull.", f"{self.engine.get('image')}."
+            )
         if waiting.get("reason") in _START_REASONS:
-            return f"The engine cannot be started: {format_message(str(waiting.get('message', '')))}"
+            return with_note("The engine cannot be started.", format_message(str(waiting.get("message", ""))))
         if termination := self.explain_termination():
             return f"{termination} The region will restart it after a delay."
         return STARTING_MESSAGE

@@ -22,12 +22,13 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.status import find_report
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
 
-DATA_MISSING = (
+DATA_MISSING = with_note(
     "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "
-    "operator can mount its disk again or put the folder back. Otherwise restore a backup into this cluster, or "
-    "delete it."
+    "operator may bring it back. Otherwise restore a backup into this cluster, or delete it.",
+    "Mount its disk again, or put the folder back.",
 )
 NODE_DATA_MISSING = "Its data is missing. It is restarted, and copies the data from the other nodes."
 _SHORTAGES = frozenset({NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL})

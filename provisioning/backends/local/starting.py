@@ -29,6 +29,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
 from provisioning.errors import Fenced, RegionUnreachable
 
@@ -122,8 +123,10 @@ class EngineStarter:
     def _require_shared_files(self) -> None:
         if not (read_secret(self.cluster) and read_ports(self.cluster.ports)):
             raise RegionUnreachable(
-                "The file with this cluster's secret or ports is missing, so no node can join the running ones. An "
-                "operator can put it back. Otherwise suspend the cluster and resume it.",
+                with_note(
+                    "No node can join the running ones. Ask an operator, or suspend the cluster and resume it.",
+                    "The file with this cluster's secret or ports is missing. Put it back.",
+                ),
                 internal=f"{self.cluster.secret} or {self.cluster.ports}",
             )
 

@@ -123,7 +123,7 @@ def test_unschedulable_pod_is_reported(harness: KubernetesHarness, cluster: Desi
     with_retries(harness.backend.start, huge, huge.node_ids, fencing_token=harness.next_token())
     observed = await_observed(harness.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
 
-    assert observed.waits_for.endswith(".")
+    assert observed.waits_for.endswith(".»")
     assert not observed.available
 
 

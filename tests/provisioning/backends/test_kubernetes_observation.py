@@ -107,7 +107,7 @@ def test_healthy_cluster() -> None:
                 "phase": "Pending",
                 "conditions": [{"type": "PodScheduled", "status": "False", "message": "0/1 nodes fit"}],
             },
-            "The engine cannot be scheduled: 0/1 nodes fit.",
+            "The engine cannot be scheduled. «For operators: 0/1 nodes fit.»",
         ),
         (
             {
@@ -116,14 +116,14 @@ def test_healthy_cluster() -> None:
                     {"type": "PodScheduled", "status": "False", "message": "unbound PersistentVolumeClaims"},
                 ],
             },
-            "The engine is waiting for its volume: unbound PersistentVolumeClaims.",
+            "The engine is waiting for its volume. «For operators: unbound PersistentVolumeClaims.»",
         ),
         (
             {
                 "phase": "Pending",
                 "conditions": [{"type": "PodScheduled", "status": "False", "message": 'storageclass "a" not found'}],
             },
-            'The engine is waiting for its volume: storageclass "a" not found.',
+            'The engine is waiting for its volume. «For operators: storageclass "a" not found.»',
         ),
         (
             {
@@ -131,7 +131,7 @@ def test_healthy_cluster() -> None:
                     {"name": "engine", "image": "a/b:c", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
                 ]
             },
-            "The engine is waiting for its image, which the region cannot pull: a/b:c.",
+            "The engine is waiting for its image, which the region cannot pull. «For operators: a/b:c.»",
         ),
         ({"containerStatuses": [{"name": "engine", "state": {"running": {}}}]}, NodeStatus.NO_RESPONSE.message),
         (
@@ -147,7 +147,7 @@ def test_healthy_cluster() -> None:
                     }
                 ]
             },
-            "The engine cannot be started: no secret.",
+            "The engine cannot be started. «For operators: no secret.»",
         ),
     ],
 )
@@ -346,14 +346,14 @@ def test_damage_is_reported_until_the_node_runs_again() -> None:
         ([], "The cluster's namespace is being deleted."),
         (
             [{"type": "NamespaceFinalizersRemaining", "status": "True", "message": "other.example/x in 1 instance"}],
-            "The cluster's namespace cannot be deleted yet: other.example/x in 1 instance.",
+            "The cluster's namespace cannot be deleted yet. «For operators: other.example/x in 1 instance.»",
         ),
         (
             [
                 {"type": "NamespaceContentRemaining", "status": "True", "message": "pods."},
                 {"type": "NamespaceDeletionDiscoveryFailure", "status": "True", "message": "metrics is dead"},
             ],
-            "The cluster's namespace cannot be deleted yet: metrics is dead.",
+            "The cluster's namespace cannot be deleted yet. «For operators: metrics is dead.»",
         ),
         (
             [{"type": "NamespaceContentRemaining", "status": "False", "message": "all gone"}],

@@ -76,7 +76,7 @@ def test_the_node_that_the_others_wait_for_is_named() -> None:
 
     observed = observation(workload_of(READY, unscheduled, unscheduled), starting).report()
 
-    assert observed.waits_for == "Node 1: The engine cannot be scheduled: no room."
+    assert observed.waits_for == "Node 1: The engine cannot be scheduled. «For operators: no room.»"
 
 
 def test_only_a_damaged_majority_needs_a_backup() -> None:
@@ -84,7 +84,7 @@ def test_only_a_damaged_majority_needs_a_backup() -> None:
     one = observation(workload_of(READY, READY, damaged), SERVING, SERVING).report()
 
     assert (one.damage, one.available) == ("", True)
-    assert one.waits_for.startswith("Node 2: Its data is damaged. An operator can delete its claim")
+    assert one.waits_for.startswith("Node 2: Its data is damaged. An operator can replace it")
     assert observation(workload_of(READY, damaged, damaged), SERVING).report().damage == DAMAGE_MESSAGE
 
 

@@ -13,7 +13,10 @@ from provisioning.backends.engine.node import Node, NodeStatus
         ({}, ""),
         ({"archive_failure": ""}, ""),
         ({"archive_failure": "store_refused"}, "The backup store denies the engine access."),
-        ({"archive_failure": "of_a_later_release"}, "The engine's log names the cause."),
+        (
+            {"archive_failure": "of_a_later_release"},
+            "The cause is unknown. «For operators: The engine's log names the cause.»",
+        ),
     ],
 )
 def test_a_failing_archive_is_described_and_leaves_the_node_healthy(fields, cause):

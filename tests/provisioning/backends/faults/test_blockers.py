@@ -219,7 +219,7 @@ def test_blocked_deletion_reports_the_cause_and_completes_once_unblocked(
         for _ in reconciliations(cluster):
             shown = customer.view(operation)
             assert (shown.state, shown.error_code) == (OperationState.RUNNING, "")
-            if "other.example/x" in shown.waits_for:
+            if operation.steps.filter(waits_for__contains="other.example/x").exists():
                 break
         assert "cannot be deleted yet" in shown.waits_for
         for _ in range(4):
@@ -231,7 +231,8 @@ def test_blocked_deletion_reports_the_cause_and_completes_once_unblocked(
         reconcile_next(cluster.pk)
         shown = customer.view(operation)
         assert (shown.state, shown.verdict) == (OperationState.RUNNING, Verdict.STUCK)
-        assert "other.example/x" in shown.waits_for
+        assert operation.steps.filter(waits_for__contains="other.example/x").exists()
+        assert "other.example/x" not in shown.waits_for
         assert shown.deletion_report is not None
         assert {f"Namespace fp-{cluster.pk}", *resources} <= set(shown.deletion_report["removed"])
     finally:

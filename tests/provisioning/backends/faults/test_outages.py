@@ -17,6 +17,7 @@ from provisioning import selectors as read
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
 from provisioning.domain.enums import OPEN_STATES, OperationState
+from provisioning.domain.operator_notes import TEAM_TEXTS
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Operation
 from provisioning.reconciler.delays import MAX_BACKOFF_SECONDS
@@ -87,7 +88,7 @@ def test_clusters_converge_after_an_api_server_outage(
         for customer, operation in (*new, *stops):
             shown = customer.view(operation)
             assert shown.state in OPEN_STATES
-            assert (shown.error_code, shown.error_message) == ("region_unreachable", "The region is not responding.")
+            assert (shown.error_code, shown.error_message) == ("region_unreachable", TEAM_TEXTS["region_unreachable"])
         sent = sum(entry.at >= started_at for entry in region.proxy.requests)
         assert sent <= max_requests(seconds)
     recovered_at = time.monotonic()
@@ -191,7 +192,7 @@ def test_credentials_of_one_region_are_rejected_by_another(
     assert set(statuses) == {401}
     shown = far.view(operation)
     assert (shown.state in OPEN_STATES, shown.error_code) == (True, "region_unreachable")
-    assert "rejected Flowplane's credentials" in shown.waits_for
+    assert "rejected Flowplane's credentials" in Operation.objects.get(pk=operation.pk).error_message
     assert (second.uid(desired), second.uids(desired)) == before
 
     register_backend("second", second.settings)
