@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from provisioning.services.operator.actions import ACTIONS
+
 # What operators can add, change and remove on the operator site, by its name in audit events.
 _OPERATOR_TARGETS = {
     "announcement": "an announcement",
@@ -55,6 +57,7 @@ SENTENCES: dict[str, str] = {
     "cluster.delete_former_requested": "Asked to delete a former engine’s data",
     "cluster.delete_requested": "Asked to delete a cluster",
     "cluster.resize_requested": "Asked to resize a cluster",
+    "cluster.restart_requested": "Asked to restart a cluster",
     "cluster.restore_backup_requested": "Asked to restore a cluster’s data",
     "cluster.restore_requested": "Asked to undo a cluster’s deletion",
     "cluster.resume_requested": "Asked to resume a cluster",
@@ -134,6 +137,8 @@ SENTENCES: dict[str, str] = {
     "operator.leftover.adopted": "Adopted an orphan as a cluster",
     "operator.leftover.removal_requested": "Asked to delete an orphan",
     "operator.numberseries.resumed": "Confirmed the last number of invoices or credit notes",
+    "operator.operatortoken.added": "Created an operator token",
+    "operator.operatortoken.removed": "Revoked an operator token",
     "operator.organization.handed_over": "Gave the organization a new owner",
     "operator.pricebook.published": "Published a price book",
     "operator.payer.removed": "Removed the organization’s link to Stripe",
@@ -155,6 +160,10 @@ SENTENCES: dict[str, str] = {
     "payment.refunded": "Refunded to the card",
     "payment.requested": "Asked to pay the open invoices",
     "signing_key.rotated": "Rotated the signing key",
+    "support_access.granted": "Granted support access",
+    "support_access.opened": "Used support access to read workflows",
+    "support_access.revoked": "Revoked support access",
+    **{action.audit_action: action.sentence.capitalize() for action in ACTIONS},
 } | {
     f"operator.{kind}.{verb}": f"{verb.capitalize()} {target}"
     for kind, target in _OPERATOR_TARGETS.items()

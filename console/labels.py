@@ -69,6 +69,7 @@ LABELS: dict[str, Label] = {
     OperationKind.DELETE: Label("Delete"),
     OperationKind.UNDO_DELETION: Label("Undo deletion"),
     OperationKind.REVOKE_ACCESS: Label("Revoke access"),
+    OperationKind.RESTART: Label("Restart"),
     OperationKind.RESIZE: Label("Resize"),
     OperationKind.UPGRADE: Label("Upgrade"),
     OperationKind.DOWNGRADE: Label("Downgrade"),

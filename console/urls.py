@@ -21,6 +21,7 @@ from console.views import (
     operations,
     organization,
     sleep,
+    support_access,
 )
 from console.workflows import urls as workflows
 
@@ -112,6 +113,8 @@ urlpatterns = [
     path("operations/<uuid:operation_id>/force", operations.operation_force, name="operation_force"),
     *billing.urlpatterns,
     path("organization", organization.organization, name="organization"),
+    path("organization/support-access", support_access.grant, name="organization_support"),
+    path("organization/support-access/revoke", support_access.revoke, name="organization_support_revoke"),
     path("members", organization.members, name="members"),
     path("members/<uuid:membership_id>/role", organization.member_role, name="member_role"),
     path("members/<uuid:membership_id>/remove", organization.member_remove, name="member_remove"),

@@ -290,3 +290,9 @@ class ConfirmationNeeded(Conflict):
     """A person must confirm that this cluster may sleep."""
 
     code = "confirmation_needed"
+
+
+class SuspendedByOperator(Conflict):
+    """An operator has suspended the cluster or its organization."""
+
+    code = "suspended_by_operator"

@@ -7,7 +7,8 @@ from enum import StrEnum
 from uuid import UUID
 
 from common.errors import NotPermitted
-from tenants.roles import API_SCOPES, Permission
+from tenants.errors import OrganizationSuspended
+from tenants.roles import API_SCOPES, KEPT_WHILE_SUSPENDED, OperatorRole, Permission
 
 
 class PrincipalKind(StrEnum):
@@ -28,6 +29,8 @@ class Actor:
         label: the name shown in audit events and on pages, such as an e-mail address.
         source_address: the client's IP address, or "" for the system.
         request_id: correlates the audit events and log lines of one request.
+        suspension_reason: why an operator has suspended the member's organization, or "".
+        operator_roles: empty outside the operator site and the operator API.
     """
 
     kind: PrincipalKind
@@ -37,13 +40,25 @@ class Actor:
     permissions: frozenset[Permission] = field(default_factory=frozenset)
     source_address: str = ""
     request_id: str = ""
+    suspension_reason: str = ""
+    operator_roles: frozenset[OperatorRole] = frozenset()
 
     def require(self, permission: Permission) -> None:
         """Raise `NotPermitted`, naming the permission, unless the actor has it."""
+        if self.suspension_reason and permission not in KEPT_WHILE_SUSPENDED:
+            raise OrganizationSuspended.because(self.suspension_reason)
         if permission not in self.permissions:
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
 
+    def require_role(self, *roles: OperatorRole) -> None:
+        """Raise `NotPermitted` unless this is an operator with one of these roles."""
+        if self.operator_roles.isdisjoint(roles):
+            names = " or ".join(f"“{role}”" for role in roles)
+            raise NotPermitted(f"This needs the operator role {names}. A superuser assigns roles.")
+
     def _explain_missing(self, permission: Permission) -> str:
+        if self.kind is PrincipalKind.OPERATOR:
+            return f"An operator’s access to an organization does not include “{permission}”."
         if self.kind is not PrincipalKind.CREDENTIAL:
             return (
                 f"Your role in this organization does not include “{permission}”. "

@@ -14,7 +14,7 @@ from tenants.models import AuditEvent
 Changes = Mapping[str, Sequence[Any]]
 
 
-def record(actor: Actor, *, action: str, target: Model, changes: Changes | None = None) -> None:
+def record(actor: Actor, *, action: str, target: Model, changes: Changes | None = None) -> AuditEvent:
     """Record an audit event. One statement; call it inside the change's transaction.
 
     The event belongs to the target's organization, or else to the actor's. If neither has one, the event concerns
@@ -24,7 +24,9 @@ def record(actor: Actor, *, action: str, target: Model, changes: Changes | None 
         action: a noun and a past-tense verb, such as `cluster.created`.
         changes: field name -> (before, after). Never a secret, never workflow data.
     """
-    _build_event(actor, action, changes, **_identify(actor, target)).save(force_insert=True)
+    event = _build_event(actor, action, changes, **_identify(actor, target))
+    event.save(force_insert=True)
+    return event
 
 
 def record_each(actor: Actor, *, action: str, changes: Mapping[Model, Changes]) -> None:

@@ -79,3 +79,14 @@ class NameTaken(Conflict):
     """Another active object of the same kind has this name."""
 
     code = "name_taken"
+
+
+class OrganizationSuspended(NotPermitted):
+    """An operator has suspended the organization."""
+
+    code = "organization_suspended"
+
+    @classmethod
+    def because(cls, reason: str) -> OrganizationSuspended:
+        """Return the error with the operator's reason."""
+        return cls(f"An operator has suspended this organization, and only an operator can lift that. Reason: {reason}")

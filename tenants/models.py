@@ -12,9 +12,14 @@ from django.db import models
 from django.db.models import F, Q
 from django.db.models.functions import Lower, Now
 
-from tenants.naming import MAX_NAME_LENGTH
-from tenants.roles import Role
+from tenants.naming import MAX_NAME_LENGTH, MAX_REASON_LENGTH
+from tenants.roles import OperatorRole, Role
 from tenants.scoping import OrganizationQuerySet
+
+
+def all_operator_roles() -> list[str]:
+    """Return the roles of an operator whom no superuser has restricted."""
+    return [role.value for role in OperatorRole if role is not OperatorRole.VIEWER]
 
 
 class UserManager(BaseUserManager["User"]):
@@ -39,6 +44,9 @@ class User(AbstractBaseUser, PermissionsMixin):
     email = models.EmailField(unique=True)
     is_active = models.BooleanField(default=True)
     is_staff = models.BooleanField(default=False, verbose_name="operator")
+    operator_roles = ArrayField(
+        models.CharField(max_length=16), default=all_operator_roles, db_default=all_operator_roles(), blank=True
+    )
     date_joined = models.DateTimeField(db_default=Now(), editable=False)
     max_free_organizations = models.PositiveIntegerField(
         null=True, blank=True, help_text="Empty: the installation’s limit."
@@ -56,6 +64,30 @@ class User(AbstractBaseUser, PermissionsMixin):
     def __str__(self) -> str:
         return self.email
 
+    @property
+    def roles_in_force(self) -> frozenset[OperatorRole]:
+        """The roles as an operator: all for a superuser, and none for other users."""
+        if not (self.is_active and self.is_staff):
+            return frozenset()
+        given = {OperatorRole.VIEWER, *self.operator_roles}
+        return frozenset(role for role in OperatorRole if self.is_superuser or role in given)
+
+
+class OperatorToken(models.Model):
+    """A token for the operator API, stored as a keyed HMAC. It has those of its roles that its owner still has."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    owner = models.ForeignKey(User, on_delete=models.CASCADE, related_name="+")
+    name = models.CharField(max_length=MAX_NAME_LENGTH)
+    roles = ArrayField(models.CharField(max_length=16))
+    digest = models.CharField(max_length=64, unique=True)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    expires_at = models.DateTimeField()
+    last_used_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return self.name
+
 
 class Organization(models.Model):
     """A customer. Every customer-owned row references one."""
@@ -63,6 +95,10 @@ class Organization(models.Model):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # Empty unless an operator has suspended it.
+    suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
+    support_until = models.DateTimeField(null=True, editable=False, verbose_name="support access until")
+    support_sees_variables = models.BooleanField(default=False, db_default=False, editable=False)
     # Set by the first transfer of ownership. The organization keeps counting against this user's limit.
     first_owner_id = models.UUIDField(null=True, editable=False)
 
@@ -287,6 +323,7 @@ class MailKind(models.TextChoices):
     INVOICE_OVERDUE = "invoice_overdue"
     PRICES_RAISED = "prices_raised"
     CHARGE_FAILED = "charge_failed"
+    OPERATOR_ACTION = "operator_action"
 
 
 class OutgoingMail(models.Model):

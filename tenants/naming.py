@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 import unicodedata
 
+from common.errors import InvalidRequest
 from tenants.errors import InvalidName
 
 MAX_NAME_LENGTH = 50
+MAX_REASON_LENGTH = 500
 
 # Cc control, Cf format (right-to-left marks, zero-width spaces), Cs surrogate, Co private, Cn unassigned,
 # Zl and Zp line and paragraph separators: all invisible or misleading in a list of names.
@@ -45,6 +47,16 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
                 position=position,
             )
     return cleaned
+
+
+def clean_reason(reason: str) -> str:
+    """Return an operator's reason as one line. Raises `InvalidRequest`."""
+    try:
+        return clean_name(" ".join(reason.split()), max_length=MAX_REASON_LENGTH)
+    except InvalidName:
+        raise InvalidRequest(
+            f"Give a reason of 1 to {MAX_REASON_LENGTH} characters, without invisible ones.", field="reason"
+        ) from None
 
 
 def _is_valid_joiner(name: str, index: int) -> bool:

@@ -37,6 +37,15 @@ class Role(StrEnum):
     VIEWER = "viewer"
 
 
+class OperatorRole(StrEnum):
+    """What an operator may change. Every operator is a viewer, and can have further roles."""
+
+    VIEWER = "viewer"
+    SUPPORT = "support"
+    FLEET = "fleet"
+    BILLING = "billing"
+
+
 _VIEWER = frozenset(
     {
         Permission.ORGANIZATION_READ,
@@ -102,6 +111,9 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 # The scopes that a cluster's view checks, under the same names.
 VIEW_SCOPES = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
+# A suspended organization's members can still read, pay, and grant or revoke support access.
+KEPT_WHILE_SUSPENDED = _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.ORGANIZATION_UPDATE}
+SUPPORT_ACCESS = frozenset({Permission.ORGANIZATION_READ, Permission.CLUSTERS_READ, Permission.WORKFLOWS_READ})
 
 
 def permissions_of(role: Role) -> frozenset[Permission]:

@@ -54,11 +54,15 @@ class InvitationDetail:
 
 def organizations_of(actor: Actor) -> list[OrganizationEntry]:
     """Return a user's organizations ordered by name, or a credential's only organization. One query."""
+    without_membership = []
     if actor.kind is not PrincipalKind.PERSON:
         current = organization(actor)
-        return [OrganizationEntry(current.pk, current.name, "", current.created_at)]
+        without_membership = [OrganizationEntry(current.pk, current.name, "", current.created_at)]
+        # With support access, an operator can still switch to their own organizations.
+        if actor.kind is not PrincipalKind.OPERATOR:
+            return without_membership
     memberships = Membership.objects.filter(user_id=actor.principal_id).select_related("organization")
-    return [
+    return without_membership + [
         OrganizationEntry(
             membership.organization_id,
             membership.organization.name,

@@ -23,7 +23,7 @@ from uuid import UUID
 from cryptography.fernet import Fernet, MultiFernet
 from django.conf import settings
 from django.db import connection, transaction
-from django.db.models import Exists, F, Q, QuerySet, Subquery
+from django.db.models import Exists, F, OuterRef, Q, QuerySet, Subquery
 from django.db.models.functions import Greatest, Now
 from joserfc import jwt
 from joserfc.errors import JoseError
@@ -32,8 +32,8 @@ from joserfc.jwk import RSAKey
 from common.errors import NotFound, Temporary
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
-from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken
-from tenants.models import Audience, Credential, CredentialSecret, SigningKey
+from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken, OrganizationSuspended
+from tenants.models import Audience, Credential, CredentialSecret, Organization, SigningKey
 from tenants.roles import API_SCOPES, VIEW_SCOPES, Permission
 from tenants.scoping import scope
 
@@ -80,6 +80,11 @@ def new_client_id() -> str:
 def new_secret() -> str:
     """Generate a secret of 40 random characters. With 238 bits, a fast keyed hash is enough to store it."""
     return "fps_" + _random(40)
+
+
+def new_operator_token() -> str:
+    """Generate a token for the operator API, as strong as a secret."""
+    return "fpo_" + _random(40)
 
 
 def digest(text: str) -> str:
@@ -211,7 +216,8 @@ def issue_token(
         throttle: called with the secret's id after authentication. Raises to refuse the token.
 
     Raises:
-        InvalidClient: unknown client, wrong secret, disabled, expired or revoked; always the same message.
+        InvalidClient: unknown client, wrong secret, disabled, expired or revoked; always the same message. Only a valid
+            secret learns that its organization is suspended.
         InvalidTarget: the client is not for this audience, or its cluster is deleted.
         InvalidScope: the credential lacks one of the scopes.
         Temporary: the installation has no signing key yet.
@@ -222,8 +228,9 @@ def issue_token(
         throttle(str(secret.pk))
     target = _target(credential, audience)
     granted = _granted_scope(credential, scopes)
+    issued = _sign(credential, target, secret, granted)
     _record_use(secret, source_address)
-    return _sign(credential, target, secret, granted)
+    return issued
 
 
 def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
@@ -301,11 +308,18 @@ def _record_use(secret: CredentialSecret, source_address: str) -> None:
     CredentialSecret.objects.filter(stale, pk=secret.pk).update(last_used_at=Now())
 
 
+def _suspension_of(organization_id: UUID | OuterRef) -> QuerySet[Organization, str]:
+    return Organization.objects.filter(Q(pk=organization_id)).values_list("suspension_reason", flat=True)
+
+
 def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
-    found = _signing_keys().annotate(now=Now()).values_list("kid", "now").first()
+    keys = _signing_keys().annotate(now=Now(), suspension=Subquery(_suspension_of(credential.organization_id)))
+    found = keys.values_list("kid", "now", "suspension").first()
     if found is None:
         raise Temporary(_NO_KEY)
-    kid, now = found
+    kid, now, suspension = found
+    if suspension:
+        raise InvalidClient("An operator has suspended this client's organization. The console says why.")
     issued_at = int(now.timestamp())
     lifetime_seconds: int = settings.TOKEN_LIFETIME_SECONDS
     if credential.expires_at is not None:
@@ -411,7 +425,9 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     else:
         scope(presented=claims["client_id"])  # tokens issued by older releases have no `org`
     published = SigningKey.objects.filter(_not_retired(), pk=kid)
-    rows = _live(claims["client_id"]).annotate(is_published=Exists(published), now=Now())
+    rows = _live(claims["client_id"]).annotate(
+        is_published=Exists(published), now=Now(), suspension=Subquery(_suspension_of(OuterRef("organization")))
+    )
     found: Any = rows.filter(pk=claims["sid"]).first()  # the annotations are invisible to the type checker
     if found is None:
         return None
@@ -421,6 +437,9 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
         raise InvalidToken(_NOT_VALID, internal="expired")
     if not organization_id:
         scope(organization_id=found.organization_id)
+        found.suspension = _suspension_of(found.organization_id).get()
+    if found.suspension:
+        raise OrganizationSuspended.because(found.suspension)
     return cast(CredentialSecret, found)
 
 

@@ -6,6 +6,7 @@ from django.urls import include, path
 from drf_spectacular.views import SpectacularJSONAPIView
 
 from billing.entitlements import count_free_organizations, plan_of
+from config.web.openapi import OperatorSchemaGenerator
 from tenants.api.strict import StrictView
 from tenants.api.urls import routes
 
@@ -19,4 +20,8 @@ urlpatterns = [
     path("", include("provisioning.api.urls")),
     path("billing/", include("billing.api.urls")),
     path("openapi.json", OpenApiView.as_view(), name="openapi"),
+    path("operator/", include("provisioning.api.operator.urls")),
+    path(
+        "operator/openapi.json", OpenApiView.as_view(generator_class=OperatorSchemaGenerator), name="operator-openapi"
+    ),
 ]

@@ -5,13 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from django.conf import settings
+from django.urls import include, re_path
 from drf_spectacular.extensions import OpenApiAuthenticationExtension, OpenApiSerializerExtension
+from drf_spectacular.generators import SchemaGenerator
 from rest_framework.serializers import CharField
 
 from config.web.problems import CONTENT_TYPE
 from config.web.view_paths import cluster_of
 from tenants.roles import SCOPE_DESCRIPTIONS
 
+OPERATOR_API = "/api/v1/operator/"
 _WRITES = ("post", "put", "patch", "delete")
 
 _NEAREST_TIME = {
@@ -92,6 +95,29 @@ class SessionScheme(OpenApiAuthenticationExtension):  # type: ignore[no-untyped-
         return {"type": "apiKey", "in": "cookie", "name": "sessionid"}
 
 
+class OperatorTokenScheme(OpenApiAuthenticationExtension):  # type: ignore[no-untyped-call]
+    """An operator token."""
+
+    target_class = "tenants.auth.operators.OperatorTokenAuthentication"
+    name = "operatorToken"
+
+    def get_security_definition(self, auto_schema: Any) -> dict[str, Any]:
+        """Describe a token from the operator site."""
+        return {"type": "http", "scheme": "bearer", "description": "Create one on the operator site."}
+
+
+class OperatorSchemaGenerator(SchemaGenerator):
+    """Writes the operator API's document, so that teams' generated clients stay without its routes."""
+
+    def get_schema(self, request: Any = None, public: bool = False) -> Any:
+        """Return the document."""
+        self.patterns = [re_path(OPERATOR_API.removeprefix("/"), include("provisioning.api.operator.urls"))]
+        document = super().get_schema(request, public)  # type: ignore[no-untyped-call]
+        document["info"] |= {"title": "Flowplane for operators", "description": "Read the fleet, and act on it."}
+        del document["components"]["securitySchemes"]["oauth2"]
+        return document
+
+
 class StrictBody(OpenApiSerializerExtension):  # type: ignore[no-untyped-call]
     """Documents the checks that the server applies to every request body."""
 
@@ -110,8 +136,12 @@ class StrictBody(OpenApiSerializerExtension):  # type: ignore[no-untyped-call]
 
 
 def only_our_api(endpoints: list[tuple[Any, ...]], **_: Any) -> list[tuple[Any, ...]]:
-    """Keep only the endpoints under /api/, dropping those that third-party apps mount elsewhere."""
-    return [endpoint for endpoint in endpoints if endpoint[0].startswith("/api/")]
+    """Keep only the endpoints under /api/, dropping those that third-party apps mount elsewhere.
+
+    The operator API's endpoints stay only in its own document, which has no others.
+    """
+    ours = [endpoint for endpoint in endpoints if endpoint[0].startswith("/api/")]
+    return [endpoint for endpoint in ours if not endpoint[0].startswith(OPERATOR_API)] or ours
 
 
 def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:

@@ -20,6 +20,7 @@ from django.urls import URLPattern, URLResolver, path, reverse
 
 from config.web.operator_tabs import build_tabs
 from tenants.auth import second_factor
+from tenants.auth.operators import require_writer
 from tenants.scoping import as_system
 
 View = TypeVar("View", bound=Callable[..., HttpResponseBase])
@@ -43,8 +44,14 @@ class OperatorSite(AdminSite):
         return super().index(request, fleet.overview() | (extra_context or {}))
 
     def get_urls(self) -> list[URLPattern | URLResolver]:
-        """Add the page that belongs to no model."""
-        return [path("revenue/", self.admin_view(self.revenue), name="revenue"), *super().get_urls()]
+        """Add the pages that belong to no model."""
+        from provisioning.admin import actions  # noqa: PLC0415 - as above
+
+        return [
+            path("revenue/", self.admin_view(self.revenue), name="revenue"),
+            *actions.list_urls(self),
+            *super().get_urls(),
+        ]
 
     def revenue(self, request: HttpRequest) -> TemplateResponse:
         """Show a month's revenue, usage and margin by region."""
@@ -85,6 +92,8 @@ class OperatorSite(AdminSite):
 
         @wraps(view)
         def as_operator(request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponseBase:
+            if request.method not in ("GET", "HEAD"):
+                require_writer(request)
             as_system()
             response = view(request, *args, **kwargs)
             return response.render() if isinstance(response, SimpleTemplateResponse) else response

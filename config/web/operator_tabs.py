@@ -39,7 +39,13 @@ TABS = {
         "billing.NumberSeries",
     ),
     "Catalogue": ("provisioning.Size", "billing.Plan", "billing.PriceBook", "billing.Coupon"),
-    "Audit": ("tenants.AuditEvent", "tenants.OutgoingMail", "tenants.SigningKey", "provisioning.Installation"),
+    "Audit": (
+        "tenants.AuditEvent",
+        "tenants.OutgoingMail",
+        "tenants.OperatorToken",
+        "tenants.SigningKey",
+        "provisioning.Installation",
+    ),
 }
 
 

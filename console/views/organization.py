@@ -20,6 +20,7 @@ from tenants import selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
+from tenants.services.support_access import find_grant
 
 
 def member_limit(organization_id: UUID) -> int:
@@ -42,6 +43,7 @@ def organization(request: HttpRequest, actor: Actor) -> HttpResponse:
         "form": form,
         "organization": row,
         "plan": entitlements.plan_of(actor.organization),
+        "support": row.support_until and find_grant(row.pk),
         "may_rename": Permission.ORGANIZATION_UPDATE in actor.permissions,
     }
     return render(request, "console/organization.html", context, status=status_of(form))

@@ -98,6 +98,7 @@ class OperationKind(OpenEnum):
     DELETE = "delete"
     UNDO_DELETION = "restore"
     REVOKE_ACCESS = "revoke_access"
+    RESTART = "restart"
     RESIZE = "resize"
     UPGRADE = "upgrade"
     DOWNGRADE = "downgrade"

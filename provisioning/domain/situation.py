@@ -99,6 +99,7 @@ class Situation:
     region: RegionStatus = RegionStatus()
     is_available: bool = False
     is_protected: bool = False
+    is_suspended_by_operator: bool = False
     is_temporary: bool = False
     is_archiving: bool = False
     is_growing: bool = False
@@ -160,6 +161,7 @@ class BackupSituation:
         is_being_read: a cluster is still restoring its data.
         is_being_tested: a restore test's copy of it exists.
         is_another_being_tested: the organization has a restore test of another backup.
+        is_suspended_by_operator: its cluster is.
     """
 
     release: str
@@ -168,6 +170,7 @@ class BackupSituation:
     is_being_read: bool = False
     is_being_tested: bool = False
     is_another_being_tested: bool = False
+    is_suspended_by_operator: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -121,6 +121,7 @@ class DesiredCluster:
         manifest: the cluster's names and ids in Flowplane's database. It is stored next to the engine, so that a
             cluster whose row was lost can be found and adopted. A change restarts nothing.
         archives_log: the engine copies its log to the backup store, for a restore to a point in time.
+        requested_restarts: raising it restarts the nodes, and changes nothing else.
         message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
     """
 
@@ -137,6 +138,7 @@ class DesiredCluster:
     manifest: Mapping[str, str] = field(default_factory=dict)
     requires_data: bool = False
     archives_log: bool = False
+    requested_restarts: int = 0
     message_partitions: int = 0
 
     @property
@@ -156,6 +158,8 @@ class DesiredCluster:
         archive = ", 'archive'" if self.archives_log else ""
         cpu = "" if size.cpu_millis == DEFAULT_CPU_MILLIS else f", cpu={size.cpu_millis}"
         text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive}{cpu})"
+        if self.requested_restarts:
+            text += f" restart {self.requested_restarts}"
         return sha256(text.encode()).hexdigest()[:16]
 
     @property

@@ -30,7 +30,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
 from provisioning.models.choices import choices_of
 from tenants.models import Audience, OwnedByOrganization
-from tenants.naming import MAX_NAME_LENGTH
+from tenants.naming import MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.scoping import OrganizationQuerySet
 
 # Just before a scheduled backup is complete, the one before it is a period old; after two periods, one was missed.
@@ -245,6 +245,12 @@ class Cluster(OwnedByOrganization):
     lifecycle = models.CharField(
         max_length=12, choices=choices_of(Lifecycle), default=Lifecycle.RUNNING.value, verbose_name="desired state"
     )
+    # Empty unless an operator has suspended this very cluster.
+    suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
+    # A copy, so that the lock on this row orders a change with its organization's suspension.
+    is_organization_suspended = models.BooleanField(default=False, db_default=False, editable=False)
+    resumes_when_lifted = models.BooleanField(default=False, db_default=False, editable=False)
+    requested_restarts = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     is_protected = models.BooleanField(default=False)
     delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
     spec_generation = models.PositiveIntegerField(default=1)
@@ -304,6 +310,11 @@ class Cluster(OwnedByOrganization):
     def is_observe_only(self) -> bool:
         """Whether workers only observe it; see `situation.is_observe_only`."""
         return is_observe_only(self.release_id, FormerState(self.former_engine_state))
+
+    @property
+    def is_suspended_by_operator(self) -> bool:
+        """Whether an operator has suspended it or its organization."""
+        return bool(self.suspension_reason) or self.is_organization_suspended
 
     @property
     def requires_data(self) -> bool:

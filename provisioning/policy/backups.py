@@ -8,7 +8,7 @@ from common.errors import ControlPlaneError
 from provisioning.domain.enums import BackupState
 from provisioning.domain.releases import is_managed
 from provisioning.domain.situation import BackupSituation
-from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress
+from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress, SuspendedByOperator
 from provisioning.policy.actions import PAUSED_SECONDS
 from tenants.roles import Permission
 
@@ -31,6 +31,8 @@ def backup_refusal(use: BackupUse, backup: BackupSituation) -> ControlPlaneError
     """Return why the backup cannot be used like this now, or None."""
     if refusal := _excluded(use, backup):
         return refusal
+    if backup.is_suspended_by_operator and use is not BackupUse.DELETE:
+        return SuspendedByOperator("An operator has suspended this backup’s cluster, so its data cannot run elsewhere.")
     if use is BackupUse.DELETE and backup.is_being_read:
         return BackupNotUsable("A cluster is being restored from this backup. Wait until it is healthy.")
     return _test_refusal(backup) if use is BackupUse.TEST else None

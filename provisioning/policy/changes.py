@@ -11,6 +11,7 @@ from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
+    SuspendedByOperator,
     TemporaryCluster,
     Unmanaged,
 )
@@ -21,6 +22,7 @@ from provisioning.policy.rules import (
     no_rollout,
     no_rollout_unless_failed,
     not_growing,
+    running,
     undoable,
     unprotected,
 )
@@ -51,11 +53,16 @@ class Change(StrEnum):
     START_NEW_ENGINE = auto()
     STOP_FORMER = auto()
     DELETE_FORMER = auto()
+    RESTART = auto()
 
 
 _FORMER_ENGINE_CHANGES = frozenset({Change.START_NEW_ENGINE, Change.STOP_FORMER, Change.DELETE_FORMER})
 _DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {Change.RESTORE_BACKUP, Change.DELETE, Change.UNDO_DELETION}
 _WITHOUT_OWN_ENGINE = _FORMER_ENGINE_CHANGES | {Change.UPDATE, Change.GRANT_ACCESS, Change.DELETE, Change.UNDO_DELETION}
+# None of these starts an engine or deletes its data. An undone deletion comes back suspended.
+_DESPITE_SUSPENSION = frozenset(
+    {Change.UPDATE, Change.SCHEDULE, Change.REVOKE_ACCESS, Change.RESIZE, Change.ROLL_BACK, Change.UNDO_DELETION}
+)
 
 
 def permission_for_change(change: Change) -> Permission:
@@ -73,6 +80,8 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     """
     if refusal := _excluded(change, situation) or FormerHook.REFUSAL(change, situation):
         return refusal
+    if situation.is_suspended_by_operator and change not in _DESPITE_SUSPENSION:
+        return SuspendedByOperator("An operator has suspended this cluster, and only an operator can lift that.")
     is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
     if change in (Change.UPGRADE, Change.DOWNGRADE) and release == situation.release and not is_changing_release:
         return None
@@ -125,6 +134,7 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
 # What each change needs. The first rule that objects gives the answer.
 _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
     Change.REVOKE_ACCESS: (no_rollout,),
+    Change.RESTART: (no_rollout, running, not_growing),
     Change.SUSPEND: (no_rollout,),
     Change.RESUME: (no_rollout,),
     Change.RESIZE: (no_rollout,),

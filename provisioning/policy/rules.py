@@ -45,6 +45,10 @@ def not_growing(situation: Situation) -> OperationInProgress | None:
     return OperationInProgress(f"A resize that adds partitions or replicas has not finished. {advice}")
 
 
+def running(situation: Situation) -> NotAvailable | None:
+    return None if situation.lifecycle is Lifecycle.RUNNING else NotAvailable("This cluster is suspended.")
+
+
 def healthy(participle: str) -> Callable[[Situation], NotAvailable | None]:
     def rule(situation: Situation) -> NotAvailable | None:
         if situation.lifecycle is not Lifecycle.RUNNING:

@@ -70,6 +70,7 @@ def desired_of(
         gateway=Gateway(row.size.gateway),
         manifest=manifest_of(row),
         requires_data=row.requires_data,
+        requested_restarts=row.requested_restarts,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,
     )
@@ -112,6 +113,13 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
         **({"message_partitions": str(row.message_partitions)} if _has_grown(row) else {}),
         **({"labels": " ".join(row.required_labels)} if row.required_labels else {}),
+        **({"restarts": str(row.requested_restarts)} if row.requested_restarts else {}),
+        **(
+            {"suspended": "cluster" if row.suspension_reason else "organization"}
+            if row.is_suspended_by_operator
+            else {}
+        ),
+        **({"resumes": "yes"} if row.resumes_when_lifted else {}),
     }
 
 

@@ -104,7 +104,7 @@ def list_suspendable_clusters(actor: Actor) -> list[Cluster]:
     """Return the clusters that a budget asks about: the unprotected ones that run, or will run again by themselves."""
     sleeping = SleepState.objects.filter(reason__in=TEMPORARY_REASONS).values("cluster")
     clusters = _list_clusters(actor).filter(Q(lifecycle=Lifecycle.RUNNING) | Q(pk__in=sleeping), is_protected=False)
-    return list(clusters.select_related("size"))
+    return list(clusters.filter(suspension_reason="").select_related("size"))
 
 
 def simulate_budget(budget: Budget, now: datetime) -> BudgetSimulation:

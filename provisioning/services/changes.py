@@ -29,6 +29,7 @@ from provisioning.services.backups import request_backup
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
 from provisioning.services.validation import (
     ChangeValidator,
+    ValidatedChange,
     now_of,
 )
 from tenants import audit
@@ -54,6 +55,11 @@ def apply_change(
     """
     row, situation = lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
     change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
+    return save_change(actor, row, change)
+
+
+def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operation:
+    """Write a validated change to a locked row, and return its operation."""
     if not change.changes:
         return _operation_for_noop(actor, row, change.kind)
     for name, value in change.fields.items():

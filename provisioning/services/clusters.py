@@ -29,6 +29,7 @@ from provisioning.services.validation import (
     validate_backup,
     validate_creation,
     validate_deletion,
+    validate_restart,
     validate_restore,
     validate_resume,
     validate_revoke_access,
@@ -104,6 +105,11 @@ def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int 
 def resume_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Start a suspended cluster's engine with its existing data."""
     return apply_change(actor, cluster_id, expected_generation, Change.RESUME, validate_resume)
+
+
+def restart_cluster(*, actor: Actor, cluster_id: UUID) -> Operation:
+    """Restart the nodes with their data: one at a time, if they have replicas."""
+    return apply_change(actor, cluster_id, None, Change.RESTART, validate_restart)
 
 
 def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:

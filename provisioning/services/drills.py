@@ -22,7 +22,7 @@ from provisioning.services.validation import choose_erasing_release, simulate_cr
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
-from tenants.services.organizations import lock_organization
+from tenants.services.organizations import lock_unless_suspended
 
 
 @transaction.atomic
@@ -40,7 +40,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
         InMaintenance: the backup's region is in maintenance, so recovery time cannot be measured.
     """
     actor.require(policy.permission_for_backup(policy.BackupUse.TEST))
-    lock_organization(actor.organization)
+    lock_unless_suspended(actor.organization)
     rows = Backup.objects.for_organization(actor.organization).filter(pk=backup_id)
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:

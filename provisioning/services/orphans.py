@@ -23,6 +23,7 @@ from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Organization
+from tenants.services.organizations import lock_organization
 
 # The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
 FAILED_BACKUP_GRACE = timedelta(minutes=20)
@@ -294,6 +295,8 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
         NotFound, Conflict: the orphan no longer exists, its manifest is incomplete, or the cluster was deleted.
     """
     entry = _lock_found_orphan(orphan_id)
+    if organization_id := _known_organization_id(entry.manifest):
+        lock_organization(organization_id)  # a suspension either sees the new row, or is seen here
     row = _build_cluster(entry)
     row.audience = tenancy.open_audience(
         organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
@@ -358,6 +361,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
             fencing_token=int(manifest.get("epoch", 0)) + 1,
             # The owner may have raised the days since the manifest was written, and too few would delete points.
             archive_days=policy.MAX_ARCHIVE_DAYS if int(manifest.get("archive_days", 0)) else 0,
+            requested_restarts=int(manifest.get("restarts", 0)),
             was_healthy=True,
             lifecycle=_adopted_lifecycle(manifest),
             pause_reason=PauseReason.STALE_DATABASE.value,
@@ -367,7 +371,19 @@ def _build_cluster(entry: Orphan) -> Cluster:
             f"The cluster cannot be adopted because its manifest is incomplete or invalid ({error!r})."
         ) from error
     row.data_source = _source_backup(manifest, row) if row.timeline else None
+    _keep_suspension(row, manifest)
     return row
+
+
+def _keep_suspension(row: Cluster, manifest: Mapping[str, Any]) -> None:
+    """Apply the organization's suspension. One that only the manifest remembers becomes the cluster's own."""
+    row.is_organization_suspended = bool(row.organization.suspension_reason)
+    scope = manifest.get("suspended")
+    if scope == "cluster" or (scope and not row.is_organization_suspended):
+        row.suspension_reason = "It was suspended before Flowplane’s database was restored."
+    if row.is_suspended_by_operator:
+        row.resumes_when_lifted = row.lifecycle == Lifecycle.RUNNING or "resumes" in manifest
+        row.lifecycle = Lifecycle.SUSPENDED.value
 
 
 def _adopted_lifecycle(manifest: Mapping[str, Any]) -> str:

@@ -44,14 +44,15 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
 
 
 def fields_before_deletion(row: Cluster) -> dict[str, Any]:
-    """Return the fields that end a rollout before a deletion, so that an undo yields a consistent cluster.
+    """Return the fields that end a rollout before a deletion or an operator's suspension, which cannot wait for it.
 
     The rollout is rolled back if possible. Otherwise the new state is kept.
     """
     if not row.is_rolling_out and row.previous_release_id is None:
         return {}
     operation = read.latest_rollout(row)
-    if operation is None or not policy.can_undo(read.operation_situation_of(operation)):
+    # A rollout is committed before its last step is recorded as started.
+    if operation is None or not row.is_rolling_out or not policy.can_undo(read.operation_situation_of(operation)):
         return {"previous_release_id": None, **_END_FIELDS}
     return rolled_back_fields(operation)
 

@@ -27,6 +27,7 @@ REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, *RELEASE_CHANGES, OperationK
 _IRREVERSIBLE_KINDS = frozenset(
     {
         OperationKind.REVOKE_ACCESS,
+        OperationKind.RESTART,
         OperationKind.RESTORE_BACKUP,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
@@ -41,6 +42,7 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.RESUME: "Suspend the cluster again.",
     OperationKind.UNDO_DELETION: "Delete the cluster again.",
     OperationKind.REVOKE_ACCESS: "Revoked tokens stay invalid.",
+    OperationKind.RESTART: "There is nothing to undo: data and settings stay as they are.",
     OperationKind.RESIZE: (
         "Resize the cluster to its previous size. Its data is kept. A resize that fails goes back by itself."
     ),

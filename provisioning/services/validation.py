@@ -39,7 +39,7 @@ from tenants.db_time import database_now
 from tenants.errors import NameTaken
 from tenants.naming import clean_name
 from tenants.roles import Permission
-from tenants.services.organizations import lock_organization
+from tenants.services.organizations import lock_organization, lock_unless_suspended
 
 Changes = Mapping[str, Sequence[Any]]
 
@@ -79,7 +79,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     actor.require(Permission.CLUSTERS_WRITE)
     refuse_if_in_arrears(actor.organization)
     # Lock the organization before any region or backup, in the same order as restore tests.
-    lock_organization(actor.organization)
+    lock_unless_suspended(actor.organization)
     placed = region_choice.with_inherited_labels(request, actor.organization)
     region, size, channel, release = region_choice.resolve_request(
         placed, actor.organization, prefers_source=not request.labels
@@ -300,6 +300,13 @@ def validate_revoke_access(row: Cluster) -> ValidatedChange:
     return ValidatedChange(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)
 
 
+def validate_restart(row: Cluster) -> ValidatedChange:
+    count = row.requested_restarts + 1
+    desired = replace(read.desired_of(row, lifecycle=Lifecycle.RUNNING), requested_restarts=count)
+    fields, steps = {"requested_restarts": count}, planner.simulate(desired, read.last_observed(row))
+    return ValidatedChange(OperationKind.RESTART, fields, describe_changes(row, fields), steps)
+
+
 def validate_backup(reason: BackupReason) -> ChangeValidator:
     """Return a validator for taking a backup now."""
 
@@ -377,7 +384,10 @@ def validate_undo_deletion(row: Cluster) -> ValidatedChange:
     lock_organization(row.organization_id)
     _require_quota_and_name(row)
     before = _lifecycle_before_deletion(row)
-    fields = {"lifecycle": before.value, "delete_after": None, "start_attempts": 0, "start_after": None}
+    fields: dict[str, Any] = {"delete_after": None, "start_attempts": 0, "start_after": None}
+    if row.is_suspended_by_operator:
+        fields["resumes_when_lifted"], before = before is Lifecycle.RUNNING, Lifecycle.SUSPENDED
+    fields["lifecycle"] = before.value
     return ValidatedChange(
         OperationKind.UNDO_DELETION, fields, describe_changes(row, fields), _simulate_lifecycle(row, before)
     )

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from tenants.admin import people, records
+from tenants.admin import operator_tokens, people, records
 
-__all__ = ["people", "records"]
+__all__ = ["operator_tokens", "people", "records"]

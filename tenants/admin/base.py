@@ -16,29 +16,17 @@ from django.template.response import TemplateResponse
 
 from common.errors import ControlPlaneError
 from tenants import audit
-from tenants.actor import Actor, PrincipalKind
 from tenants.admin.display import page_of
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.admin.lists import LookaheadPaginator
-from tenants.auth import request_id_of, source_address_of
+from tenants.auth.operators import may_write, require_writer
+from tenants.auth.operators import operator_of as operator_of
 
 if TYPE_CHECKING:
     ModelAdmin = admin.ModelAdmin[Any]
     TabularInline = admin.TabularInline[Any, Any]
 else:  # these classes are generic only in the type stubs
     ModelAdmin, TabularInline = admin.ModelAdmin, admin.TabularInline
-
-
-def operator_of(request: HttpRequest) -> Actor:
-    """Return the actor that represents the operator in audit events."""
-    user = request.user
-    return Actor(
-        kind=PrincipalKind.OPERATOR,
-        principal_id=str(user.pk),
-        label=user.get_username(),
-        source_address=source_address_of(request),
-        request_id=request_id_of(request),
-    )
 
 
 class _Unconfirmed(Exception):
@@ -49,7 +37,7 @@ class _Unconfirmed(Exception):
 
 
 class OperatorAdmin(ModelAdmin):
-    """An operator site page. Every operator can use it, and every change is audited.
+    """An operator site page. Every operator can read it. A change needs a role, and is audited.
 
     A change that reaches organizations is shown and confirmed first.
     """
@@ -89,15 +77,19 @@ class OperatorAdmin(ModelAdmin):
 
     def has_add_permission(self, request: HttpRequest) -> bool:
         """Allow operators if `may_add` is set."""
-        return self.may_add and self.admin_site.has_permission(request)
+        return self.may_add and self._has_role(request, "add")
 
     def has_change_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
         """Allow operators if `may_change` is set."""
-        return self.may_change and self.admin_site.has_permission(request)
+        return self.may_change and self._has_role(request, "change")
 
     def has_delete_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
         """Allow operators if `may_delete` is set and no other row depends on this one."""
-        return self.may_delete and self.admin_site.has_permission(request) and not (obj and _is_referenced(obj))
+        return self.may_delete and self._has_role(request, "delete") and not (obj and _is_referenced(obj))
+
+    def _has_role(self, request: HttpRequest, verb: str) -> bool:
+        url_name = f"{self.opts.app_label}_{self.opts.model_name}_{verb}"
+        return self.admin_site.has_permission(request) and may_write(request, url_name)
 
     def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
         """Embed the initial value, so that a concurrent update is not mistaken for the operator's edit."""
@@ -174,8 +166,10 @@ class OperatorAdmin(ModelAdmin):
         explanation: str,
         success: str,
         form_class: type[Form] = Form,
+        next_page: str = "",
     ) -> HttpResponse:
         """Explain an action on GET. On POST, call `act` with the form's values and show any error it raises."""
+        require_writer(request)
         form = form_class(request.POST if request.method == "POST" else None)
         if form.is_valid():
             try:
@@ -184,7 +178,7 @@ class OperatorAdmin(ModelAdmin):
                 form.add_error(None, error.message)
             else:
                 messages.success(request, success)
-                return redirect(page_of(row))
+                return redirect(next_page or page_of(row))
         context = {"title": title, "subtitle": str(row), "explanation": explanation, "form": form, "back": page_of(row)}
         return TemplateResponse(request, "admin/confirm.html", self.admin_site.each_context(request) | context)
 

@@ -9,7 +9,7 @@ from uuid import UUID
 from allauth.mfa.models import Authenticator
 from allauth.socialaccount.models import SocialAccount
 from django.contrib import admin
-from django.db.models import Count, Model, OuterRef, QuerySet, Subquery
+from django.db.models import Count, Field, Model, OuterRef, QuerySet, Subquery
 from django.db.models.functions import Coalesce
 from django.forms import EmailField, Form, ModelForm, ValidationError
 from django.http import HttpRequest, HttpResponse
@@ -20,10 +20,12 @@ from django.utils.html import format_html
 from common.errors import NotPermitted
 from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import yes_or_no
+from tenants.admin.forms import ReasonForm, RolesField
 from tenants.admin.impact import Impact, on_one
+from tenants.auth import ORGANIZATION_KEY, support_session
 from tenants.models import Membership, Organization, User
 from tenants.roles import Role
-from tenants.services import accounts, organizations, support
+from tenants.services import accounts, operator_tokens, organizations, support, support_access
 
 
 class MembershipInline(ReadOnlyInline):
@@ -71,9 +73,35 @@ class OrganizationAdmin(OperatorAdmin):
         return count
 
     def get_urls(self) -> list[URLPattern]:
-        """Add the ownership transfer URL ahead of Django's catch-all object URL."""
+        """Add the URLs of ownership transfer and support access ahead of Django's catch-all object URL."""
         view = self.admin_site.admin_view(self.replace_owner)
-        return [path("<uuid:object_id>/hand-over/", view, name="tenants_organization_hand_over"), *super().get_urls()]
+        transfer = path("<uuid:object_id>/hand-over/", view, name="tenants_organization_hand_over")
+        view = self.admin_site.admin_view(self.open_workflows)
+        access = path("<uuid:object_id>/support-access/", view, name="tenants_organization_support_access")
+        return [transfer, access, *super().get_urls()]
+
+    def open_workflows(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Open the console of an organization that grants support access."""
+        row = get_object_or_404(Organization, pk=object_id)
+
+        def enter(reason: str) -> None:
+            grant = support_access.open_access(actor=operator_of(request), organization=row, reason=reason)
+            support_session.remember(request, row.pk, grant)
+            request.session[ORGANIZATION_KEY] = str(row.pk)
+
+        return self.confirm(
+            request,
+            row,
+            enter,
+            title="Use support access",
+            explanation=(
+                "While the organization grants support access, you can read its workflows in the console. Its audit "
+                "trail records your name and your reason."
+            ),
+            success=f"You are now in the organization “{row.name}”.",
+            form_class=ReasonForm,
+            next_page="console:clusters",
+        )
 
     def replace_owner(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Assign a new owner to an organization whose owner has left."""
@@ -124,6 +152,7 @@ class UserAdmin(OperatorAdmin):
         "email",
         "operator",
         "superuser",
+        "roles",
         "second_factor",
         "company_sign_in",
         "date_joined",
@@ -136,9 +165,29 @@ class UserAdmin(OperatorAdmin):
     operator = yes_or_no("is_staff", "operator")
     superuser = yes_or_no("is_superuser", "superuser")
 
+    @admin.display(description="operator roles")
+    def roles(self, user: User) -> str:
+        """Return the roles that are in force."""
+        return ", ".join(sorted(user.roles_in_force)) or "None"
+
+    def has_change_permission(self, request: HttpRequest, obj: Any = None) -> bool:
+        """Leave the accounts of operators to superusers."""
+        is_allowed = request.user.is_superuser or not (obj and obj.is_staff)
+        return is_allowed and super().has_change_permission(request, obj)
+
+    def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
+        """Offer the roles as checkboxes."""
+        if db_field.name == "operator_roles":
+            return RolesField(
+                help_text="They apply only to an operator. Without any, the operator is a viewer.",
+                show_hidden_initial=True,
+            )
+        return super().formfield_for_dbfield(db_field, request, **kwargs)
+
     def get_fields(self, request: HttpRequest, obj: User | None = None) -> tuple[str, ...]:
-        """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
-        rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
+        """Return the fields. Only superusers can grant privileges."""
+        editable = ("is_staff", "operator_roles", "is_superuser")
+        rights = editable if request.user.is_superuser else ("operator", "roles", "superuser")
         return (
             "email",
             "is_active",
@@ -158,8 +207,12 @@ class UserAdmin(OperatorAdmin):
     def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
         """Sign out a user who gains rights. A browser that was left signed in must not gain them too."""
         super().save_model(request, obj, form, change)
-        if any(flag in form.changed_data and form.cleaned_data[flag] for flag in ("is_staff", "is_superuser")):
+        changed = {name: form.cleaned_data[name] for name in form.changed_data}
+        new_roles = set(changed.get("operator_roles", ())) - set(form.initial.get("operator_roles", ()))
+        if new_roles or changed.get("is_staff") or changed.get("is_superuser"):
             accounts.end_all_sessions(user=form.instance)
+        if not form.instance.roles_in_force:
+            operator_tokens.delete_tokens(user=form.instance)
 
     def get_urls(self) -> list[URLPattern]:
         """Add the reset and unlink URLs ahead of Django's catch-all object URL."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import views
+from tenants.api import support_access, views
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -18,6 +18,7 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("organizations", views.OrganizationsView.as_view(plans=plans)),
         path("organizations/current", views.CurrentOrganizationView.as_view(plans=plans)),
         path("organizations/current/transfer", views.TransferView.as_view(plans=plans)),
+        path("organizations/current/support-access", support_access.SupportAccessView.as_view()),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
         path("invitations", views.InvitationsView.as_view(plans=plans)),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 from uuid import UUID
 
@@ -15,9 +16,10 @@ from rest_framework.request import Request
 from common.errors import NotFound
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
+from tenants.auth import support_session
 from tenants.errors import InvalidToken, SignInNeeded
 from tenants.models import Membership, User
-from tenants.roles import Role, permissions_of
+from tenants.roles import KEPT_WHILE_SUSPENDED, Role, permissions_of
 from tenants.scoping import scope
 
 if TYPE_CHECKING:
@@ -77,36 +79,41 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     if not isinstance(user, User) or not user.is_active:
         raise SignInNeeded("Sign in first.")
     scope(user_id=user.pk)
-    membership = _membership(user, organization, is_strict=is_strict)
-    if membership is None:
-        return actor_for(request, user)
-    scope(organization_id=membership.organization_id)
-    return actor_for(request, user, membership)
+    actor = actor_for(request, user, _membership(user, organization))
+    if actor.organization_id is None and (granted := support_session.permissions_in(request, user, organization)):
+        actor = replace(actor, kind=PrincipalKind.OPERATOR, organization_id=UUID(organization), permissions=granted)
+    if actor.organization_id is None and is_strict:
+        raise NotFound("You are not a member of this organization, or it does not exist.")
+    scope(organization_id=actor.organization_id)
+    return actor
 
 
-def _membership(user: User, organization: str, *, is_strict: bool) -> Membership | None:
+def _membership(user: User, organization: str) -> Membership | None:
     """Return the user's membership in the requested organization, or their oldest one if none was requested.
 
     A user who was removed from the session's organization has none until they choose one. A change meant for one
     organization must never be written to another.
     """
-    memberships = list(Membership.objects.filter(user_id=user.pk).order_by("created_at", "pk"))
+    memberships = list(
+        Membership.objects.filter(user_id=user.pk).select_related("organization").order_by("created_at", "pk")
+    )
     for membership in memberships:
         if str(membership.organization_id) == organization.lower():
             return membership
-    if is_strict:
-        raise NotFound("You are not a member of this organization, or it does not exist.")
     return memberships[0] if memberships and not organization else None
 
 
 def actor_for(request: HttpRequest | Request, user: User, membership: Membership | None = None) -> Actor:
     """Return the actor of a user who need not be signed in yet. This sets no database scope."""
+    permissions = permissions_of(Role(membership.role)) if membership else frozenset()
+    suspension = membership.organization.suspension_reason if membership else ""
     return Actor(
         kind=PrincipalKind.PERSON,
         principal_id=str(user.pk),
         label=user.email,
         organization_id=membership.organization_id if membership else None,
-        permissions=permissions_of(Role(membership.role)) if membership else frozenset(),
+        permissions=permissions & KEPT_WHILE_SUSPENDED if suspension else permissions,
+        suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),
     )

@@ -12,6 +12,7 @@ from tenants.actor import Actor
 from tenants.models import User
 from tenants.scoping import as_system
 from tenants.services.accounts import claim_address, end_all_sessions, find_owner, remove_identities
+from tenants.services.operator_tokens import delete_tokens
 
 
 @transaction.atomic
@@ -47,6 +48,7 @@ def appoint_operator(*, actor: Actor, address: str, password: str | None) -> Use
         user.save(update_fields=["is_staff", "is_superuser", "password"])
         # A browser that was left signed in must not gain the new rights.
         end_all_sessions(user=user)
+        delete_tokens(user=user)
         audit.record(actor, action="operator.user.appointed", target=user, changes=changes)
     return user
 

@@ -10,7 +10,7 @@ from django.db import transaction
 from common.errors import Conflict, NotFound, NotPermitted
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
-from tenants.errors import InvalidMember, LastOwner
+from tenants.errors import InvalidMember, LastOwner, OrganizationSuspended
 from tenants.models import Membership, Organization
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with
@@ -29,6 +29,7 @@ def create_organization(*, actor: Actor, name: str, count_free: CountFree) -> Or
     """
     if actor.kind is not PrincipalKind.PERSON:
         raise NotPermitted("Only a user can create an organization. Sign in to the console.")
+    _refuse_if_managing_suspended(actor)
     organization = Organization(id=uuid4(), name=clean_name(name))
     with within_ownership_limit(actor, UUID(actor.principal_id), count_free), acting_in(organization.pk):
         organization.save(force_insert=True)
@@ -156,6 +157,18 @@ def lock_organization(organization_id: UUID) -> Organization:
     invitation writes an audit event next, and would deadlock with a lock holder waiting for that member or invitation.
     """
     return Organization.objects.select_for_update(no_key=True).get(pk=organization_id)
+
+
+def lock_unless_suspended(organization_id: UUID) -> None:
+    """Lock the organization before adding an engine to it. The request may have begun before its suspension."""
+    if reason := lock_organization(organization_id).suspension_reason:
+        raise OrganizationSuspended.because(reason)
+
+
+def _refuse_if_managing_suspended(actor: Actor) -> None:
+    managed = Membership.objects.filter(user_id=actor.principal_id, role__in=(Role.OWNER, Role.ADMIN))
+    if name := managed.exclude(organization__suspension_reason="").values_list("organization__name", flat=True).first():
+        raise OrganizationSuspended(f"You cannot create an organization while “{name}” is suspended. Ask an operator.")
 
 
 def grantable_role(actor: Actor, role: str) -> Role:

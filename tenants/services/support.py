@@ -11,6 +11,7 @@ from tenants.actor import Actor
 from tenants.models import MailKind, User
 from tenants.services.accounts import end_all_sessions, remove_identities
 from tenants.services.mails import queue_mail
+from tenants.services.operator_tokens import delete_tokens
 
 
 @transaction.atomic
@@ -25,6 +26,7 @@ def reset_second_factor(*, actor: Actor, user: User) -> None:
     if not kinds:
         raise Conflict("This account has no second factor.")
     factors.delete()
+    delete_tokens(user=user)
     # The lost device may still be signed in.
     end_all_sessions(user=user)
     audit.record(actor, action="operator.user.second_factor_reset", target=user, changes={"factors": (kinds, None)})
@@ -41,6 +43,7 @@ def unlink_identities(*, actor: Actor, user: User) -> None:
     count = remove_identities(user=user)
     if not count:
         raise Conflict("This account is not linked to company sign-in.")
+    delete_tokens(user=user)
     end_all_sessions(user=user)
     audit.record(actor, action="operator.user.identity_unlinked", target=user, changes={"identities": (count, 0)})
     queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_unlinked")

@@ -9,6 +9,8 @@ from typing import Any
 
 from django.urls import URLPattern, URLResolver, get_resolver
 
+from config.web.openapi import OPERATOR_API
+
 # The manual is public, and reads no database.
 MANUAL_ROUTE = "/manual/<path:name>"
 _PARAMETER = re.compile(r"<(?:\w+:)?(\w+)>")
@@ -41,8 +43,12 @@ class Route:
 
 
 def all_routes(prefix: str = "/") -> list[Route]:
-    """Return all routes that start with `prefix`."""
-    return [route for route in _walk(get_resolver().url_patterns, "/") if route.pattern.startswith(prefix)]
+    """Return all routes that start with `prefix`.
+
+    No team can call the operator API, so it is only listed by its own prefix: see tests/operator_site/test_api.py.
+    """
+    routes = [route for route in _walk(get_resolver().url_patterns, "/") if route.pattern.startswith(prefix)]
+    return [route for route in routes if prefix == OPERATOR_API or not route.pattern.startswith(OPERATOR_API)]
 
 
 def _walk(patterns: list[URLPattern | URLResolver], prefix: str) -> Iterator[Route]:

@@ -18,6 +18,7 @@ from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from tenants.models import AuditEvent
+from tenants.services.support_access import grant_access
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
@@ -102,6 +103,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
+    "/organization/support-access": {"hours": 1},
     "/organizations/new": {"name": "Elm"},
 }
 
@@ -200,6 +202,7 @@ def ready(resources: TenantResources) -> TenantResources:
     """Return Acorn's resources, with a healthy cluster."""
     make_healthy(resources.cluster)
     Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
+    grant_access(actor=resources.owner.actor, hours=2)
     return resources
 
 

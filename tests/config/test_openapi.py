@@ -15,6 +15,7 @@ from django.urls import URLPattern, URLResolver, get_resolver
 from drf_spectacular.validation import validate_schema
 from rest_framework.test import APIClient
 
+from config.web.openapi import OPERATOR_API
 from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
@@ -63,7 +64,7 @@ def test_every_served_route_and_method_is_documented(document: dict[str, Any]) -
         for kind in ("uuid", "str", "slug"):
             plain = plain.replace(f"<{kind}:", "{")
         plain = plain.replace(">", "}")
-        if plain in UNDOCUMENTED:
+        if plain in UNDOCUMENTED or plain.startswith(OPERATOR_API):  # that has its own document
             continue
         served |= {(plain, method) for method in ("get", "post", "put", "patch", "delete") if hasattr(view, method)}
     assert documented == served

@@ -152,6 +152,16 @@ class Stack:
         user.api("POST", "/organizations", {"name": f"Org {uuid4().hex[:6]}"})
         return user
 
+    def operator(self) -> Customer:
+        """Sign up a new user who is an operator with all roles and a second factor."""
+        user = self.customer()
+        user.set_up_second_factor()
+        with self.superuser() as database:
+            database.execute(
+                "UPDATE tenants_user SET is_staff = true WHERE email = %s", [user.api("GET", "/me")["label"]]
+            )
+        return user
+
     def run_example(self, variables: Mapping[str, str], *arguments: str) -> subprocess.CompletedProcess[str]:
         """Run the order-fulfilment example with exactly an env file's variables, as a customer would."""
         ledger = self.home.root / "demo" / f"ledger-{variables['CAMUNDA_CLUSTER_ID']}"

@@ -128,6 +128,24 @@ def kill_engine(stack: Stack, cluster_id: str) -> None:
     wait_for(lambda: None if stack.engines(cluster_id) else True, seconds=60, what="The engine's exit")
 
 
+def act_as_operator(stack: Stack, operator, customer, cluster_id: str) -> None:
+    """Restart the engine, stop it by suspending its organization, and lift that."""
+    organization = f"tenants/organization/{customer.api('GET', '/me')['organization_id']}/actions"
+    for action in (
+        f"provisioning/cluster/{cluster_id}/actions/restart",
+        f"{organization}/suspend",
+        f"{organization}/lift-suspension",
+    ):
+        before = set(stack.engines(cluster_id))
+        assert operator.submit(f"/operator/{action}/", reason="Ticket 7", _confirmed="yes")
+        operation = customer.api("GET", f"/clusters/{cluster_id}/operations")["items"][0]
+        assert customer.wait_for_operation(operation)["state"] == "succeeded"
+        assert before.isdisjoint(stack.engines(cluster_id))
+        assert bool(stack.engines(cluster_id)) is not action.endswith("/suspend")
+    mailbox = f"/mailbox?to={customer.api('GET', '/me')['label']}"
+    wait_for(lambda: "Reason: Ticket 7" in customer.page(mailbox) or None, seconds=60, what="The mail")
+
+
 def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
@@ -148,6 +166,8 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         answers = view.ask()
         shown = (*CANARIES[:7], *monitor_requests.CANARIES)
         assert [name for name in shown if canaries[name] not in answers] == []
+        operator = stack.operator()
+        view.ask_as_support(operator)
         view.export()
         view.read_kafka()
         view.repair()
@@ -161,6 +181,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         for change in ("suspend", "resume", "backups"):
             operation = customer.api("POST", f"/clusters/{cluster_id}/{change}", {})
             assert customer.wait_for_operation(operation)["state"] == "succeeded"
+        act_as_operator(stack, operator, customer, cluster_id)
         (backup,) = customer.api("GET", f"/clusters/{cluster_id}/backups")["items"]
         restore = customer.api("POST", f"/clusters/{cluster_id}/restore-backup", {"backup": backup["id"]})
         assert customer.wait_for_operation(restore)["state"] == "succeeded"

@@ -122,6 +122,23 @@ class ViewRequests:
         requests.get(root + finder, timeout=60)
         return "".join([*texts, self._customer.page(finder)])
 
+    def ask_as_support(self, operator):
+        """Let an operator read without variables and then with them, until the customer revokes that."""
+        grant, instance = "/organizations/current/support-access", self._address("instances/{instance_key}")
+        entry = f"/operator/tenants/organization/{self._customer.api('GET', '/me')['organization_id']}/support-access/"
+        assert operator.request("GET", instance).status_code == 404
+        for with_variables in (False, True):
+            self._customer.api("PUT", grant, {"hours": 1, "with_variables": with_variables})
+            assert operator.submit(entry, reason="Ticket 7")
+            shown = operator.page(instance) + operator.request("GET", f"{instance}/variables").text
+            assert self._names["process_id"] in shown
+            assert (self._names["variable"] in shown) is with_variables
+        assert self._names["process_id"] in operator.page(self._address("processes/{process_id}"))
+        repair = {"action": {"type": "cancel"}, "instances": [self.instance_key]}
+        assert operator.request("POST", self._address("repairs"), repair).status_code == 403
+        self._customer.request("DELETE", grant)
+        assert operator.request("GET", instance).status_code == 403
+
     def repair(self):
         """Run repairs that leave the incident open."""
         text, selected = self._names["request_text"], {"instances": [self.instance_key]}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from embedded.home import locate
 from embedded.http_client import UserClient
 from embedded.processes import OsProcess, processes, runs_inside
 from embedded.setup import CHECKOUT
+from tests.e2e.stack import Customer
 from tests.embedded.helpers import modes_of_parents, read_until
 from tools.scratch import engine_ports, free_port
 from tools.testbench import copy_migrated_database
@@ -87,6 +89,21 @@ def migrated(laptop: Laptop) -> None:
     copy_migrated_database(locate(laptop.variables))
 
 
+def enter_operator_site(laptop: Laptop, output: str) -> None:
+    """Do what the demo has printed."""
+    command = re.search(r".* operator create .*", output)[0].split()
+    operator = Customer(re.search(r"(http\S+)/operator/", output)[1])
+    operator.password = uuid4().hex
+    environment = {**base_environment(), **laptop.variables}
+    subprocess.run(
+        [*command, "--password-stdin"], input=operator.password.encode(), cwd=CHECKOUT, env=environment, check=True
+    )
+    assert operator.submit("/accounts/login/", login=command[-1], password=operator.password)
+    assert "Set up a second factor" in operator.page("/operator/")
+    operator.set_up_second_factor()
+    assert "/operator/provisioning/cluster/" in operator.page("/operator/")
+
+
 def test_demo_runs_from_sign_up_to_fulfilled_orders(laptop: Laptop) -> None:
     laptop.variables["FLOWPLANE_HOME"] = str(laptop.folder / "R&D + café")
     copy_migrated_database(locate(laptop.variables))
@@ -125,7 +142,7 @@ def test_demo_migrates_a_new_database_and_a_second_run_reuses_the_engine(laptop:
 @pytest.mark.usefixtures("migrated")
 def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
-        read_until(demo, "Serving until")
+        enter_operator_site(laptop, read_until(demo, "Serving until"))
         login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
         visitor = UserClient(f"http://localhost:{laptop.variables['FLOWPLANE_WEB_PORT']}")
         visitor.submit("/accounts/login/", login=login["email"], password=login["password"])

@@ -22,7 +22,7 @@ from provisioning.models import Announcement, Cluster
 from provisioning.services import access, stale_database
 from tenants import services as tenancy
 from tenants.db_time import database_now
-from tenants.models import MailKind, OutgoingMail, User
+from tenants.models import MailKind, OperatorToken, OutgoingMail, User
 from tests.billing.invoice_rows import adjust, make_invoice
 from tests.billing.rows import NOVEMBER
 from tests.conftest import WebClient
@@ -72,5 +72,6 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     VatRate.objects.create(country="FI", month=NOVEMBER.month, percent=26)
     RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
+    OperatorToken.objects.create(owner=alice.user, name="old", roles=[], digest="old", expires_at=database_now())
     stale_database.advance_sequence()
     return cluster

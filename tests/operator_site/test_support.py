@@ -49,6 +49,7 @@ def test_a_user_who_gains_rights_is_signed_out(site, operator, alice, browser, f
 
 @pytest.mark.parametrize("is_member", [True, False])
 def test_organization_without_an_active_owner_is_transferred(site, operator, alice, is_member):
+    User.objects.filter(pk=operator.pk).update(is_superuser=True)
     new_owner = make_person(alice.organization).user if is_member else make_user()
     url = reverse("admin:tenants_organization_hand_over", args=[alice.organization.pk])
     assert url in site.get(page_of(alice.organization)).text

@@ -117,6 +117,11 @@ class ClusterSchema(ResponseSchema):
         child=serializers.CharField(),
         help_text="Labels that its region, and that of each copy, must have.",
     )
+    suspension_reason = serializers.CharField(
+        source="row.suspension_reason",
+        allow_blank=True,
+        help_text="Empty unless an operator has suspended this cluster.",
+    )
     is_protected = serializers.BooleanField(source="row.is_protected")
     delete_after = serializers.DateTimeField(allow_null=True)
     spec_generation = serializers.IntegerField(source="row.spec_generation")

@@ -22,29 +22,29 @@ CODES = {
 }
 # One column for each `Change`, in its order:
 #                     update schedule grant revoke | suspend resume resize upgrade downgrade | back_up restore
-#                   set_archive roll_back | delete undo | start_new stop_former delete_former
+#                   set_archive roll_back | delete undo | start_new stop_former delete_former | restart
 REFUSALS = {
-    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N",
-    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N",
-    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N",
-    "protected":       ". . . .  . . . . .  . . . .  P C  N N N",
-    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N",
-    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N",
-    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N",
-    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N",
-    "paused":          ". . . .  . . . . .  . . . .  . C  N N N",
-    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N",
-    "undo window":     "D D D D  D D D D D  D D D D  D .  D D D",
-    "deleting":        "D D D D  D D D D D  D D D D  D D  D D D",
-    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T",
-    "former":          ". U . U  U U U U U  U U U U  . C  . . R",
-    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .",
-    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D",
-    "moving":          ". . . .  B . . H H  H . B .  . C  . . R",
-    "moved":           ". . . .  . . . . .  . . . .  . C  . . .",
-    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N",
-    "no store":        ". . . .  . . . . .  . . A .  . C  N N N",
-    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N",
+    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .",
+    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .",
+    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H",
+    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .",
+    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N  .",
+    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N  B",
+    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N  B",
+    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N  B",
+    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .",
+    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .",
+    "undo window":     "D D D D  D D D D D  D D D D  D .  D D D  D",
+    "deleting":        "D D D D  D D D D D  D D D D  D D  D D D  D",
+    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T",
+    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U",
+    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U",
+    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U",
+    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .",
+    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .",
+    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .",
+    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .",
+    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .",
 }  # fmt: skip
 
 
@@ -55,7 +55,7 @@ def test_refusals(name):
 
 
 ALWAYS = {"update", "schedule", "grant_access", "revoke_access", "resize", "upgrade", "back_up", "restore_backup"}
-ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete"}
+ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete", "restart"}
 ON_FORMER = {"update", "grant_access", "delete", "start_new_engine"}
 
 

@@ -1,0 +1,83 @@
+"""The operator site's page for each action: a reason, then a preview, then the confirmation."""
+
+from __future__ import annotations
+
+from typing import Any
+from uuid import UUID
+
+from django.contrib import admin, messages
+from django.forms import ChoiceField
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import get_object_or_404, redirect
+from django.template.response import TemplateResponse
+from django.urls import URLPattern, path, reverse
+
+from common.errors import ControlPlaneError
+from provisioning.services.operator.actions import ACTIONS, OperatorAction, perform
+from provisioning.services.operator.run import within
+from tenants.admin.base import operator_of
+from tenants.admin.display import page_of
+from tenants.admin.forms import ReasonForm
+from tenants.admin.impact import CONFIRMATION_FIELD
+from tenants.models import Organization
+from tenants.roles import OperatorRole
+from tenants.services.support_access import find_grant
+
+
+def list_urls(site: admin.AdminSite) -> list[URLPattern]:
+    """Return a URL for each action."""
+    view = site.admin_view(_action_page)
+    return [
+        path(
+            f"{action.model._meta.app_label}/{action.target}/<uuid:object_id>/actions/{action.name}/",
+            view,
+            {"action": action},
+            f"action_{action.key}",
+        )
+        for action in ACTIONS
+    ]
+
+
+def list_links(request: HttpRequest, row: Any) -> list[tuple[str, str]]:
+    """Return the title and address of what this operator can do to an organization, a cluster or a credential."""
+    roles = operator_of(request).operator_roles
+    pages = [
+        (action.title, f"action_{action.key}")
+        for action in ACTIONS
+        if isinstance(row, action.model) and action.is_relevant(row) and not roles.isdisjoint(action.roles)
+    ]
+    if isinstance(row, Organization) and OperatorRole.SUPPORT in roles and row.support_until and find_grant(row.pk):
+        pages.append(("Use support access", "tenants_organization_support_access"))
+    return [(title, reverse(f"admin:{name}", args=[row.pk])) for title, name in pages]
+
+
+def _action_page(request: HttpRequest, object_id: UUID, action: OperatorAction) -> HttpResponse:
+    operator = operator_of(request)
+    operator.require_role(*action.roles)
+    row: Any = get_object_or_404(action.model, pk=object_id)
+    form = ReasonForm(request.POST if request.method == "POST" else None)
+    context = {
+        "title": action.title,
+        "subtitle": str(row),
+        "action": action,
+        "form": form,
+        "back": page_of(row),
+        "opts": row._meta,
+    }
+    for argument in action.arguments:
+        choices = argument.choices(within(operator, row.organization_id), row)
+        form.fields[argument.name] = ChoiceField(label=argument.label, choices=[(value, value) for value in choices])
+        if not choices:
+            context["lacking"] = argument.label
+    if form.is_valid():
+        is_dry_run = CONFIRMATION_FIELD not in request.POST
+        try:
+            run = perform(action, actor=operator, target_id=object_id, is_dry_run=is_dry_run, **form.cleaned_data)
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            if not is_dry_run:
+                messages.success(request, " ".join([f"You {action.sentence} “{row.name}”.", *run.notes]))
+                return redirect(page_of(row))
+            context |= {"run": run, "hidden": [*form.cleaned_data.items(), (CONFIRMATION_FIELD, "yes")]}
+    return TemplateResponse(request, "admin/actions/action.html", admin.site.each_context(request) | context)

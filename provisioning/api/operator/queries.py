@@ -1,0 +1,43 @@
+"""The filters of the operator API's lists."""
+
+from __future__ import annotations
+
+from rest_framework import serializers
+
+from provisioning.api.queries import ClusterQuery, OperationQuery
+from tenants.api.queries import AuditQuery, NameQuery, PageQuery
+
+
+class OwnedQuery(PageQuery):
+    """A list that can be narrowed to one organization."""
+
+    organization_id = serializers.UUIDField(required=False)
+
+
+class FleetOrganizationQuery(NameQuery):
+    """Filters for organizations."""
+
+    owner_email = serializers.EmailField(required=False, source="owner_email__iexact")
+
+
+class FleetClusterQuery(OwnedQuery, ClusterQuery):
+    """Filters for clusters."""
+
+    phase = None  # type: ignore[assignment]  # it is derived on read, which would scan the fleet
+
+
+class FleetCredentialQuery(OwnedQuery):
+    """Filters for credentials."""
+
+    cluster_id = serializers.UUIDField(required=False, source="audience_id")
+    client_id = serializers.CharField(required=False)
+
+
+class FleetOperationQuery(OwnedQuery, OperationQuery):
+    """Filters for operations."""
+
+    cluster_id = serializers.UUIDField(required=False)
+
+
+class FleetAuditQuery(OwnedQuery, AuditQuery):
+    """Filters for audit events."""

@@ -1,0 +1,245 @@
+"""The table of operators' actions. The operator site and the operator API each derive their routes from it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+
+from common.errors import Conflict, NotFound
+from provisioning import selectors as read
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster
+from provisioning.services import clusters
+from provisioning.services.operator import revocations, suspensions
+from provisioning.services.operator.run import ActionRun, within
+from tenants import audit, mail
+from tenants import services as tenancy
+from tenants.actor import Actor
+from tenants.models import AuditEvent, Credential, MailKind, Membership, Organization, OutgoingMail
+from tenants.naming import clean_reason
+from tenants.roles import OperatorRole, Role
+
+
+@dataclass(frozen=True, slots=True)
+class ActionArgument:
+    """What an action needs besides its reason. The site offers the choices, and the service checks the value."""
+
+    name: str
+    label: str
+    choices: Callable[[Actor, Any], Sequence[str]]
+
+
+@dataclass(frozen=True, slots=True)
+class OperatorAction:
+    """One thing that operators can do.
+
+    Attributes:
+        sentence: what the operator did, for the audit trail and the mail. The target's name can follow it.
+        roles: any one of them allows it.
+        is_relevant: whether the target's page gets a button.
+    """
+
+    model: type[Cluster | Organization | Credential]
+    name: str
+    apply: Callable[..., None]
+    title: str
+    sentence: str
+    description: str
+    is_relevant: Callable[[Any], object]
+    roles: tuple[OperatorRole, ...] = (OperatorRole.SUPPORT, OperatorRole.FLEET)
+    arguments: tuple[ActionArgument, ...] = ()
+
+    @property
+    def target(self) -> str:
+        """The kind of its target, such as `cluster`."""
+        return self.model.__name__.lower()
+
+    @property
+    def key(self) -> str:
+        """Its unique name, such as `cluster_lift_suspension`."""
+        return f"{self.target}_{self.name.replace('-', '_')}"
+
+    @property
+    def audit_action(self) -> str:
+        """Its name in audit events."""
+        return f"operator.{self.target}.{self.name.replace('-', '_')}_requested"
+
+
+def _restart(run: ActionRun, row: Cluster) -> None:
+    if row.size.replication_factor > 1 and not read.last_observed(row).available:
+        run.notes.append(
+            "This waits until all partitions are served. To stop all nodes, suspend the cluster and lift that."
+        )
+    run.change(clusters.restart_cluster, row)
+
+
+def _resize(run: ActionRun, row: Cluster, plan_type: str) -> None:
+    if plan_type == row.size_id:
+        raise Conflict("The cluster already has this size.", field="plan_type")
+    run.change(clusters.resize_cluster, row, size=plan_type)
+
+
+def _upgrade(run: ActionRun, row: Cluster, release: str) -> None:
+    if release == row.release_id:
+        raise Conflict("The cluster already has this release.", field="release")
+    run.change(clusters.upgrade_cluster, row, release=release)
+
+
+def _is_running(row: Cluster) -> bool:
+    return row.lifecycle == Lifecycle.RUNNING
+
+
+_NEW_TOKENS = "Each engine concerned restarts, and then rejects all earlier tokens."
+
+ACTIONS = (
+    OperatorAction(
+        Organization,
+        "suspend",
+        suspensions.suspend_organization,
+        title="Suspend organization",
+        sentence="suspended the organization",
+        description="Its clusters stop and keep their data, and its credentials stop working. Members can still read "
+        "and pay. Its owner and admins cannot create another organization.",
+        is_relevant=lambda row: not row.suspension_reason,
+    ),
+    OperatorAction(
+        Organization,
+        "lift-suspension",
+        suspensions.lift_organization,
+        title="Lift suspension",
+        sentence="lifted the suspension of the organization",
+        description="Its credentials work again, and the clusters that were running resume.",
+        is_relevant=lambda row: row.suspension_reason,
+    ),
+    OperatorAction(
+        Organization,
+        "revoke-credentials",
+        revocations.revoke_of_organization,
+        title="Revoke all credentials",
+        sentence="revoked all credentials of the organization",
+        description=f"Its API credentials and those of its clusters are revoked permanently. {_NEW_TOKENS}",
+        is_relevant=lambda _row: True,
+    ),
+    OperatorAction(
+        Cluster,
+        "restart",
+        _restart,
+        title="Restart cluster",
+        sentence="asked to restart the cluster",
+        description="Its nodes restart with their data. With replicas, they do so one at a time.",
+        is_relevant=_is_running,
+    ),
+    OperatorAction(
+        Cluster,
+        "resize",
+        _resize,
+        title="Resize cluster",
+        sentence="asked to resize the cluster",
+        description="The organization’s limits apply, and it pays for the new size. A resize that fails goes back.",
+        is_relevant=lambda row: row.lifecycle != Lifecycle.DELETED,
+        roles=(OperatorRole.FLEET,),
+        arguments=(ActionArgument("plan_type", "Size", lambda _actor, row: [size.pk for size in read.sizes_for(row)]),),
+    ),
+    OperatorAction(
+        Cluster,
+        "upgrade",
+        _upgrade,
+        title="Upgrade cluster",
+        sentence="asked to upgrade the cluster",
+        description="The cluster is backed up first. It rolls back if the new release does not become healthy.",
+        is_relevant=_is_running,
+        roles=(OperatorRole.FLEET,),
+        arguments=(ActionArgument("release", "Release", lambda actor, row: read.cluster(actor, row.pk).upgrades),),
+    ),
+    OperatorAction(
+        Cluster,
+        "suspend",
+        suspensions.suspend_cluster,
+        title="Suspend cluster",
+        sentence="suspended the cluster",
+        description="The engine stops and keeps its data. The team cannot resume, restore, copy or delete the cluster.",
+        is_relevant=lambda row: not row.suspension_reason,
+    ),
+    OperatorAction(
+        Cluster,
+        "lift-suspension",
+        suspensions.lift_cluster,
+        title="Lift suspension",
+        sentence="lifted the suspension of the cluster",
+        description="The cluster resumes if it was running, unless its organization is suspended.",
+        is_relevant=lambda row: row.suspension_reason,
+    ),
+    OperatorAction(
+        Cluster,
+        "revoke-credentials",
+        revocations.revoke_of_cluster,
+        title="Revoke all credentials",
+        sentence="revoked all credentials of the cluster",
+        description=f"Its credentials are revoked permanently. {_NEW_TOKENS}",
+        is_relevant=lambda row: not row.deleted_at,
+    ),
+    OperatorAction(
+        Credential,
+        "revoke",
+        revocations.revoke_one,
+        title="Revoke credential",
+        sentence="revoked the credential",
+        description="This is permanent. If it is a cluster’s, that engine restarts, and its clients need new tokens.",
+        is_relevant=lambda row: not row.revoked_at,
+    ),
+)
+
+
+@transaction.atomic
+def perform(
+    action: OperatorAction, *, actor: Actor, target_id: UUID, reason: str, is_dry_run: bool = False, **arguments: str
+) -> ActionRun:
+    """Run an action, record it, and mail the owner and the admins. A dry run raises the same errors."""
+    actor.require_role(*action.roles)
+    reason = clean_reason(reason)
+    row = _lock_target(action, target_id)
+    organization_id = row.pk if isinstance(row, Organization) else row.organization_id
+    run = ActionRun(within(actor, organization_id), reason, is_dry_run)
+    action.apply(run, row, **arguments)
+    if is_dry_run:
+        transaction.set_rollback(True)
+        return run
+    changes = {name: (None, value) for name, value in {"name": row.name, "reason": reason, **arguments}.items()}
+    event = audit.record(actor, action=action.audit_action, target=row, changes=changes)
+    members = Membership.objects.for_organization(organization_id).select_related("user")
+    for member in members.filter(role__in=(Role.OWNER, Role.ADMIN), user__is_active=True):
+        tenancy.queue_mail(
+            kind=MailKind.OPERATOR_ACTION, address=member.user.email, user=member.user, subject_id=str(event.pk)
+        )
+    return run
+
+
+def _lock_target(action: OperatorAction, target_id: UUID) -> Cluster | Organization | Credential:
+    row = action.model.objects.filter(pk=target_id).first()
+    if row is None:
+        raise NotFound(f"There is no such {action.target}.")
+    if isinstance(row, Organization):
+        return suspensions.lock_with_clusters(row.pk)
+    # A credential is locked by its own service, after its cluster.
+    return Cluster.objects.select_for_update(no_key=True).get(pk=row.pk) if isinstance(row, Cluster) else row
+
+
+def register_topic() -> None:
+    """Tell the mail queue how to describe an action."""
+    mail.TOPIC_FINDERS[MailKind.OPERATOR_ACTION] = _find_topic
+
+
+def _find_topic(queued: OutgoingMail) -> mail.MailTopic:
+    event = AuditEvent.objects.select_related("organization").get(pk=queued.subject_id)
+    details = {
+        "what": next(action.sentence for action in ACTIONS if action.audit_action == event.action),
+        "at": event.at,
+        "organization": event.organization and event.organization.name,
+        "operator": event.actor_label,
+        "reason": event.changes["reason"][1],
+    }
+    return mail.MailTopic(event.changes["name"][1], f"/audit?organization={event.organization_id}", details)

@@ -1,0 +1,116 @@
+"""Suspend a cluster or an organization. The two are independent, and an engine runs only when neither applies."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from uuid import UUID
+
+from common.errors import Conflict
+from provisioning.domain.releases import is_managed
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import TemporaryCluster, Unmanaged
+from provisioning.models import Cluster, Operation
+from provisioning.services.changes import save_change
+from provisioning.services.clusters import resume_cluster
+from provisioning.services.operator.run import ActionRun
+from provisioning.services.rollouts import fields_before_deletion
+from provisioning.services.validation import validate_suspend
+from tenants.actor import Actor
+from tenants.models import Membership, Organization
+from tenants.roles import Role
+from tenants.services.organizations import lock_organization
+
+
+def suspend_cluster(run: ActionRun, row: Cluster) -> None:
+    """Stop a locked cluster, and keep its team from starting it or its backups. A repeat replaces the reason."""
+    if not is_managed(row.release_id):
+        raise Unmanaged.of(row.release_id)
+    if row.drill_of_id:
+        raise TemporaryCluster("This is a temporary copy for a restore test. Cancel its operation instead.")
+    row.suspension_reason = run.reason
+    row.save(update_fields=["suspension_reason"])
+    _stop_if_running(run, row)
+
+
+def lift_cluster(run: ActionRun, row: Cluster) -> None:
+    """Lift a locked cluster's own suspension."""
+    if not row.suspension_reason:
+        advice = " Lift its organization’s suspension instead." if row.is_organization_suspended else ""
+        raise Conflict(f"This cluster has no suspension by an operator of its own.{advice}")
+    row.suspension_reason = ""
+    row.save(update_fields=["suspension_reason"])
+    _resume_if_free(run, row)
+
+
+def suspend_organization(run: ActionRun, organization: Organization) -> None:
+    """Stop a locked organization's clusters, and refuse its tokens and changes. A repeat replaces the reason."""
+    for row in _set_suspension(organization, run.reason):
+        _stop_if_running(run, row)
+    owners = Membership.objects.filter(role=Role.OWNER)
+    others = owners.filter(
+        user__in=owners.filter(organization=organization).values("user"), organization__suspension_reason=""
+    )
+    for other in others.select_related("organization"):
+        run.notes.append(
+            f"Its owner also owns “{other.organization.name}” ({other.organization_id}), which is not suspended."
+        )
+
+
+def lift_organization(run: ActionRun, organization: Organization) -> None:
+    """Lift a locked organization's suspension."""
+    if not organization.suspension_reason:
+        raise Conflict("This organization is not suspended.")
+    for row in _set_suspension(organization, ""):
+        _resume_if_free(run, row)
+
+
+def lock_with_clusters(organization_id: UUID) -> Organization:
+    """Lock an organization after its clusters, which is the order of a resize."""
+    list(Cluster.objects.for_organization(organization_id).order_by("pk").select_for_update(no_key=True).values("pk"))
+    return lock_organization(organization_id)
+
+
+def _set_suspension(organization: Organization, reason: str) -> list[Cluster]:
+    """Mark the organization and its clusters, and return those. A restore test has no clients, and ends by itself."""
+    Organization.objects.filter(pk=organization.pk).update(suspension_reason=reason)
+    clusters = Cluster.objects.for_organization(organization.pk).filter(drill_of=None)
+    clusters.update(is_organization_suspended=bool(reason))
+    return list(clusters.live().order_by("name"))
+
+
+def _stop_if_running(run: ActionRun, row: Cluster) -> None:
+    if not is_managed(row.release_id):
+        run.notes.append(
+            f"“{row.name}” is on a former engine, which Flowplane cannot suspend before it has moved to the new one. "
+            "Its clients work until their tokens expire."
+        )
+    elif row.lifecycle == Lifecycle.DELETED:
+        run.notes.append(f"The deletion of “{row.name}” goes on. If it is undone, the cluster comes back suspended.")
+    elif row.lifecycle == Lifecycle.SUSPENDED:
+        run.notes.append(f"“{row.name}” is already suspended.")
+    else:
+        if row.is_rolling_out:
+            run.notes.append(
+                f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
+            )
+        run.change(_stop, row, how_to_undo="Lift the suspension. The cluster’s data is kept.")
+
+
+def _stop(*, actor: Actor, cluster_id: UUID) -> Operation:
+    """Suspend a locked cluster without asking the policy, or a team could delay that with rollouts."""
+    row = Cluster.objects.get(pk=cluster_id)
+    change, rollback = validate_suspend(row), fields_before_deletion(row)
+    was_running = rollback.get("lifecycle", row.lifecycle) == Lifecycle.RUNNING
+    return save_change(
+        actor, row, replace(change, fields={**rollback, **change.fields, "resumes_when_lifted": was_running})
+    )
+
+
+def _resume_if_free(run: ActionRun, row: Cluster) -> None:
+    if row.is_suspended_by_operator:
+        run.notes.append(f"“{row.name}” keeps its {'own' if row.suspension_reason else 'organization’s'} suspension.")
+    elif row.resumes_when_lifted:
+        Cluster.objects.filter(pk=row.pk).update(resumes_when_lifted=False)
+        run.change(resume_cluster, row)
+    elif row.lifecycle == Lifecycle.SUSPENDED:
+        run.notes.append(f"“{row.name}” was not running before, so this does not start it.")

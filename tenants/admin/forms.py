@@ -1,0 +1,31 @@
+"""Fields that several forms of the operator site share."""
+
+from __future__ import annotations
+
+from django import forms
+
+from tenants.models import all_operator_roles
+from tenants.naming import MAX_REASON_LENGTH
+
+
+class ReasonForm(forms.Form):
+    """Asks why an operator does something to an organization."""
+
+    reason = forms.CharField(
+        max_length=MAX_REASON_LENGTH,
+        widget=forms.Textarea(attrs={"rows": 3}),
+        help_text="The organization’s members read this. Quote no workflow data.",
+    )
+
+
+class RolesField(forms.MultipleChoiceField):
+    """The roles beyond that of a viewer."""
+
+    def __init__(self, *, help_text: str, show_hidden_initial: bool = False) -> None:
+        super().__init__(
+            choices=[(role, role.capitalize()) for role in all_operator_roles()],
+            required=False,
+            widget=forms.CheckboxSelectMultiple,
+            help_text=help_text,
+            show_hidden_initial=show_hidden_initial,
+        )

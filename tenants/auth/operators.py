@@ -1,0 +1,81 @@
+"""Who an operator is, and which roles the pages of the operator site need."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import cast
+
+from django.http import HttpRequest
+from rest_framework.authentication import BaseAuthentication
+from rest_framework.exceptions import AuthenticationFailed
+from rest_framework.request import Request
+
+from common.errors import NotPermitted
+from tenants.actor import Actor, PrincipalKind
+from tenants.auth import actor_for
+from tenants.auth.accounts import MAX_ADDRESS_LENGTH
+from tenants.models import User
+from tenants.roles import OperatorRole
+from tenants.scoping import as_system
+from tenants.services.operator_tokens import use_token
+
+# How the names of the site's URLs begin, and the roles that may change something there. The longest beginning wins.
+# Without a role, it takes a superuser. Every operator may read.
+_WRITERS: dict[str, tuple[OperatorRole, ...]] = {
+    "": (),
+    "logout": (OperatorRole.VIEWER,),
+    "password_change": (OperatorRole.VIEWER,),
+    "action_": (OperatorRole.SUPPORT, OperatorRole.FLEET),  # each action narrows this
+    "billing_": (OperatorRole.BILLING,),
+    "billing_limitexception_": (OperatorRole.SUPPORT, OperatorRole.BILLING),
+    "provisioning_": (OperatorRole.FLEET,),
+    "provisioning_announcement_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
+    "provisioning_cluster_reconcile": (OperatorRole.SUPPORT, OperatorRole.FLEET),
+    "provisioning_operation_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
+    "tenants_": (OperatorRole.SUPPORT,),
+    "tenants_operatortoken_": (OperatorRole.VIEWER,),
+    "tenants_organization_hand_over": (),
+}
+
+
+def operator_of(request: HttpRequest, user: User | None = None) -> Actor:
+    """Return the actor of an operator, by default the one who is signed in. It is in no organization."""
+    user = user or cast(User, request.user)
+    return replace(actor_for(request, user), kind=PrincipalKind.OPERATOR, operator_roles=user.roles_in_force)
+
+
+def may_write(request: HttpRequest, url_name: str) -> bool:
+    """Return whether the operator may change something on this page of the site."""
+    user = cast(User, request.user)
+    return user.is_superuser or not user.roles_in_force.isdisjoint(_writers_of(url_name))
+
+
+def require_writer(request: HttpRequest) -> None:
+    """Raise `NotPermitted` unless the operator may change something on the requested page."""
+    if roles := _writers_of((request.resolver_match and request.resolver_match.url_name) or ""):
+        operator_of(request).require_role(*roles)
+    elif not request.user.is_superuser:
+        raise NotPermitted("Only a superuser can do this.")
+
+
+def _writers_of(url_name: str) -> tuple[OperatorRole, ...]:
+    return _WRITERS[max(filter(url_name.startswith, _WRITERS), key=len)]
+
+
+class OperatorTokenAuthentication(BaseAuthentication):
+    """Authenticates an operator token, and gives its request access to all organizations."""
+
+    def authenticate(self, request: Request) -> tuple[User, Actor]:
+        """Return the token's actor. Any other request ends here, so that it never runs as the system role."""
+        scheme, _, text = request.headers.get("Authorization", "").partition(" ")
+        as_system()
+        token = use_token(text.strip()) if scheme.lower() == "bearer" else None
+        if token is None:
+            raise AuthenticationFailed("This needs a valid operator token. Create one on the operator site.")
+        owner = operator_of(request, token.owner)
+        label = f"{owner.label} (token “{token.name}”)"[:MAX_ADDRESS_LENGTH]
+        return token.owner, replace(owner, label=label, operator_roles=owner.operator_roles.intersection(token.roles))
+
+    def authenticate_header(self, request: Request) -> str:
+        """Return the WWW-Authenticate header for a 401 response."""
+        return 'Bearer realm="Flowplane operators"'

@@ -1,0 +1,207 @@
+"""Operators' actions: each has a preview and tells the team, and the team gets around no suspension."""
+
+from datetime import timedelta
+from functools import partial
+
+import pytest
+from django.urls import reverse
+
+from provisioning import services
+from provisioning.models import Channel
+from provisioning.services import access, orphans, sleep
+from provisioning.services.operator.actions import ACTIONS
+from tenants import mail
+from tenants.admin.display import page_of
+from tenants.db_time import database_now
+from tenants.models import AuditEvent, Credential, OutgoingMail
+from tests.architecture.conftest import fingerprint_rows
+from tests.billing.budget_rows import make_calendar
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.factories import make_credential
+from tests.operator_site.operators import act
+from tests.operator_site.pages import confirm, make_orphan
+from tests.provisioning.conftest import cluster_request, put_on_plan
+from tests.provisioning.helpers import (
+    OPERATOR,
+    create_backup,
+    create_healthy,
+    expect_error,
+    reconcile_now,
+    reconcile_until_idle,
+    reloaded,
+)
+from tests.provisioning.rows import put_on_former_engine
+
+pytestmark = pytest.mark.django_db
+
+
+@pytest.fixture
+def orders(alice, region):
+    put_on_plan(alice, "team")
+    Channel.objects.get(pk="stable").releases.add(LATER_RELEASE)
+    return create_healthy(alice, cluster_request())
+
+
+@pytest.fixture
+def runs(region):
+    def check(cluster):
+        reconcile_until_idle(cluster)
+        return any(node.running for node in region.clusters[cluster.pk].nodes.values())
+
+    return check
+
+
+@pytest.mark.parametrize("action", ACTIONS, ids=lambda action: action.key)
+def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
+    site, operator, alice, bob, browser, orders, action
+):
+    credential = access.create_credential(actor=alice.actor, cluster_id=orders.pk, name="worker").credential
+    row = {"cluster": orders, "organization": alice.organization, "credential": credential}[action.target]
+    if action.name == "lift-suspension":
+        act(f"{action.target}_suspend", row)
+        reconcile_until_idle(orders)
+        OutgoingMail.objects.all().delete()
+    url, before = reverse(f"admin:action_{action.key}", args=[row.pk]), fingerprint_rows(alice.organization)
+    assert url in site.get(page_of(row)).text
+    fields = {"reason": "Ticket <7>", "plan_type": "small-plus", "release": LATER_RELEASE}
+    assert "Give a reason" in site.post(url, fields | {"reason": "\u200b"}).text
+    preview = site.post(url, fields)
+    assert 'class="way"' in preview.text
+    assert (fingerprint_rows(alice.organization), OutgoingMail.objects.count()) == (before, 0)
+
+    assert confirm(site, url, preview).status_code == 302
+
+    reconcile_until_idle(orders)
+    assert orders.operations.get(actor_label=operator.email).state == "succeeded"
+    assert "Ticket &lt;7&gt;" in browser(alice).get("/audit").text
+    sent = mail.render(OutgoingMail.objects.get())
+    assert (sent.address, sent.subject) == (alice.user.email, f"An operator {action.sentence} “{row.name}”")
+    assert "Reason: Ticket <7>" in sent.body
+    is_revoked = Credential.objects.get(pk=credential.pk).revoked_at is not None
+    assert is_revoked is (reloaded(orders).audience.token_version == 2) is ("revoke" in action.name)
+
+
+def test_a_restart_starts_the_engine_once_and_survives_an_adoption(alice, orders, region, runs):
+    act("cluster_restart", orders)
+    assert runs(orders)
+    assert region.clusters[orders.pk].starts == 2
+    orphan = make_orphan(alice, **region.clusters[orders.pk].manifest)
+    assert orphans.adopt(actor=OPERATOR, orphan_id=orphan.pk).requested_restarts == 1
+
+
+def test_the_team_cannot_run_a_suspended_clusters_data(alice, browser, orders, runs):
+    backup, other = create_backup(alice, orders), create_healthy(alice, cluster_request(name="other"))
+    (effect,) = act("cluster_suspend", orders).effects
+    for attempt in (
+        partial(services.cancel_operation, operation_id=effect.operation_id),
+        partial(services.resume_cluster, cluster_id=orders.pk),
+        partial(services.request_deletion, cluster_id=orders.pk),
+        partial(services.restore_backup, cluster_id=orders.pk, backup_id=backup.pk),
+        partial(services.restore_backup, cluster_id=other.pk, backup_id=backup.pk),
+        partial(services.create_cluster, request=cluster_request(name="copy", from_backup=backup.pk)),
+        partial(services.drill_backup, backup_id=backup.pk),
+    ):
+        assert expect_error(attempt, actor=alice.actor).code == "suspended_by_operator", attempt
+    resize = services.resize_cluster(actor=alice.actor, cluster_id=orders.pk, size="small-plus")
+    services.cancel_operation(actor=alice.actor, operation_id=resize.pk)
+    assert (runs(orders), runs(other)) == (False, True)
+    assert "Reason: Sends spam." in browser(alice).get(f"/clusters/{orders.pk}").text
+
+
+def test_a_suspended_organization_can_only_read_and_pay(alice, charlie, api, bearer, browser, client, orders):
+    cached, new = bearer(alice, "clusters:read"), make_credential(alice, audience_id=orders.pk)
+    login = {"grant_type": "client_credentials", "client_id": new.credential.client_id, "client_secret": new.secret}
+    act("organization_suspend", alice.organization)
+
+    assert "suspended" in client.post("/oauth/token", login).json()["error_description"]
+    for response in (
+        cached.get("/api/v1/clusters"),
+        api(alice).post(f"/api/v1/clusters/{orders.pk}/resume"),
+        api(alice).post("/api/v1/organizations", {"name": "Elm"}, format="json"),
+        api(alice).post("/api/v1/invitations", {"email": "a@example.com", "role": "admin"}, format="json"),
+    ):
+        assert (response.status_code, response.json()["code"]) == (403, "organization_suspended")
+    # This actor dates from before the suspension, like that of a request in progress.
+    late = expect_error(services.create_cluster, actor=alice.actor, request=cluster_request(name="late"))
+    assert late.code == "organization_suspended"
+    assert "billing:write" in api(alice).get("/api/v1/me").json()["permissions"]
+    assert "Reason: Sends spam." in browser(alice).get(f"/clusters/{orders.pk}").text
+    assert "Sends spam." not in browser(charlie).get("/clusters").text
+
+    act("organization_lift_suspension", alice.organization)
+    assert cached.get("/api/v1/clusters").status_code == client.post("/oauth/token", login).status_code == 200
+
+
+def test_lifting_resumes_only_what_was_running_and_has_no_other_suspension(alice, orders, runs):
+    idle, guilty = (create_healthy(alice, cluster_request(name=name)) for name in ("idle", "guilty"))
+    services.suspend_cluster(actor=alice.actor, cluster_id=idle.pk)
+    act("cluster_suspend", orders)
+    act("organization_suspend", alice.organization)
+    act("organization_suspend", alice.organization, reason="Still does.")
+    act("cluster_suspend", guilty)
+    act("cluster_lift_suspension", orders)
+    assert [runs(row) for row in (orders, idle, guilty)] == [False, False, False]
+    act("organization_lift_suspension", alice.organization)
+    assert [runs(row) for row in (orders, idle, guilty)] == [True, False, False]
+    act("cluster_lift_suspension", guilty)
+    assert runs(guilty)
+
+
+def test_a_calendar_wakes_a_cluster_only_after_the_suspension(alice, orders, runs):
+    night, morning = make_calendar(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
+    sleep.check_due_clusters(now=night)
+    assert not runs(orders)
+    act("organization_suspend", alice.organization)
+    sleep.check_due_clusters(now=morning)
+    assert not runs(orders)
+    act("organization_lift_suspension", alice.organization)
+    sleep.check_due_clusters(now=morning + sleep.RETRY_DELAY)
+    assert runs(orders)
+
+
+def test_an_undone_deletion_comes_back_suspended(alice, orders, runs):
+    services.request_deletion(actor=alice.actor, cluster_id=orders.pk)
+    act("cluster_suspend", orders)
+    services.undo_deletion(actor=alice.actor, cluster_id=orders.pk)
+    assert not runs(orders)
+    act("cluster_lift_suspension", orders)
+    assert runs(orders)
+
+
+@pytest.mark.parametrize(("is_committed", "release"), [(False, CURRENT_RELEASE), (True, LATER_RELEASE)])
+def test_a_suspension_does_not_wait_for_an_upgrade(alice, orders, region, runs, is_committed, release):
+    upgrade = services.upgrade_cluster(actor=alice.actor, cluster_id=orders.pk, release=LATER_RELEASE)
+    for _ in range(10):
+        reconcile_now(orders, times=int(region.clusters[orders.pk].starts < 2))
+    if is_committed:
+        services.commit_rollout(reloaded(orders))
+    act("cluster_suspend", orders)
+    assert expect_error(services.retry_operation, actor=alice.actor, operation_id=upgrade.pk).code == "not_retryable"
+    assert not runs(orders)
+    act("cluster_lift_suspension", orders)
+    assert runs(orders)
+    assert region.clusters[orders.pk].nodes[0].release == release
+
+
+def test_an_adopted_cluster_keeps_its_suspension_or_gets_its_organizations(alice, orders, region):
+    def adopt(**manifest):
+        row = orphans.adopt(actor=OPERATOR, orphan_id=make_orphan(alice, **manifest).pk)
+        assert (
+            expect_error(services.resume_cluster, actor=alice.actor, cluster_id=row.pk).code == "suspended_by_operator"
+        )
+        return row.lifecycle, row.resumes_when_lifted, bool(row.suspension_reason)
+
+    act("cluster_suspend", orders)
+    reconcile_until_idle(orders)
+    assert adopt(**region.clusters[orders.pk].manifest) == ("suspended", True, True)
+    act("organization_suspend", alice.organization)
+    assert adopt() == ("suspended", True, False)
+
+
+def test_a_former_engine_is_named_as_what_cannot_be_stopped(alice, orders):
+    put_on_former_engine(orders)
+    make_credential(alice, audience_id=orders.pk)
+    assert expect_error(partial(act, "cluster_suspend", orders)).code == "unmanaged"
+    assert "former engine" in act("organization_suspend", alice.organization).notes[0]
+    assert "stay valid" in act("organization_revoke_credentials", alice.organization).notes[0]
+    assert AuditEvent.objects.filter(action="credential.revoked").exists()

@@ -1,0 +1,153 @@
+"""The operator API and its tokens. The routes come from the URL resolver."""
+
+from uuid import uuid4
+
+import jsonschema
+import pytest
+from django.db import connection
+from django.db.models.functions import Now
+from django.test.utils import CaptureQueriesContext
+from django.urls import reverse
+from drf_spectacular.drainage import GENERATOR_STATS
+from drf_spectacular.validation import validate_schema
+
+from config.web.openapi import OPERATOR_API as API
+from provisioning import services
+from tenants.models import AuditEvent, OperatorToken, User
+from tenants.roles import API_SCOPES
+from tenants.services.operator_tokens import MAX_TOKENS
+from tenants.services.support import reset_second_factor
+from tests.architecture.conftest import fingerprint_rows
+from tests.architecture.routes import all_routes
+from tests.billing.invoice_rows import make_invoice
+from tests.config.schemas import to_strict_schema
+from tests.factories import make_credential
+from tests.operator_site.operators import ALL_ROLES, ask_for_token, sign_in, token_client
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import OPERATOR
+
+pytestmark = pytest.mark.django_db
+
+REASON = {"reason": "Sends spam."}
+BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}
+
+
+def list_requests():
+    routes = [route for route in all_routes(API) if not route.pattern.endswith(".json")]
+    return [(method, route.address({"object_id": str(uuid4())})) for route in routes for method in route.methods]
+
+
+@pytest.fixture
+def robot(site):
+    return token_client(site, *ALL_ROLES)
+
+
+@pytest.fixture
+def document(anonymous):
+    GENERATOR_STATS.reset()
+    found = anonymous.get(f"{API}openapi.json").json()
+    assert not GENERATOR_STATS
+    return found
+
+
+def checked(document, path, response):
+    answers = document["paths"][path][response.request["REQUEST_METHOD"].lower()]["responses"]
+    schema = answers[str(response.status_code)]["content"]["application/json"]["schema"]
+    jsonschema.Draft202012Validator(to_strict_schema(schema | {"components": document["components"]})).validate(
+        response.json()
+    )
+    return response.json()
+
+
+def test_only_operator_tokens_open_it_and_they_open_nothing_else(robot, site, alice, bearer, anonymous):
+    for client in (anonymous, site, bearer(alice, *API_SCOPES)):
+        for method, address in list_requests():
+            assert getattr(client, method)(address).status_code == 401, address
+    assert robot.get("/api/v1/me").status_code == 401
+    assert robot.get("/operator/").status_code == 302
+
+
+@pytest.mark.parametrize("role", ["viewer", *ALL_ROLES])
+def test_every_change_needs_its_role_and_is_strict(site, role):
+    client = token_client(site, *{role} - {"viewer"})
+    for method, address in list_requests():
+        assert getattr(client, method)(f"{address}?dryRun=true").json()["field"] == "dryRun"
+        if method == "post":
+            name = address.rpartition("/")[2]
+            is_allowed = role == "fleet" or (role == "support" and name not in ("resize", "upgrade"))
+            body = BODIES.get(name, REASON)
+            assert client.post(address, body, format="json").status_code == (404 if is_allowed else 403), address
+            assert client.post(address, body | {"dry_run": True}, format="json").json()["field"] == "dry_run"
+
+
+def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, document, cluster, charlie):
+    services.create_cluster(actor=charlie.actor, request=cluster_request())
+    make_credential(charlie)
+    make_invoice(charlie.organization)
+    validate_schema(document)
+    assert len(document["paths"]) == len(list_requests())
+    for path in (path for path in document["paths"] if "{" not in path):
+        with CaptureQueriesContext(connection) as statements:
+            items = checked(document, path, robot.get(path))["items"]
+        count = len(statements)
+        with CaptureQueriesContext(connection) as statements:
+            first = robot.get(path, {"limit": 1}).json()
+        assert len(statements) == count, path
+        rest = robot.get(path, {"cursor": first["next_cursor"]}).json()
+        assert [item["id"] for item in first["items"] + rest["items"]] == [item["id"] for item in items]
+        assert robot.get(path, {"cursor": "odd"}).status_code == 400
+        assert checked(document, f"{path}/{{object_id}}", robot.get(f"{path}/{items[0]['id']}"))["id"] == items[0]["id"]
+        for name in {it["name"] for it in document["paths"][path]["get"]["parameters"]} - {"limit", "cursor"}:
+            values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
+            wanted = next(filter(None, values))
+            assert len(robot.get(path, {name: wanted}).json()["items"]) == values.count(wanted), (path, name)
+
+
+def test_an_action_has_a_dry_run_and_runs_once_for_a_key(robot, operator, document, cluster):
+    path, before = f"{API}organizations/{{object_id}}/suspend", fingerprint_rows(cluster.organization)
+    address = path.format(object_id=cluster.organization_id)
+    (effect,) = checked(document, path, robot.post(f"{address}?dry_run=true", REASON, format="json"))["effects"]
+    assert effect["preview"]["changes"] == {"lifecycle": ["running", "suspended"]}
+    assert fingerprint_rows(cluster.organization) == before
+    for _ in range(2):
+        response = robot.post(address, REASON, format="json", headers={"Idempotency-Key": "k"})
+        (effect,) = checked(document, path, response)["effects"]
+    assert robot.get(f"{API}operations/{effect['operation_id']}").json()["kind"] == "suspend"
+    event = AuditEvent.objects.get(action="operator.organization.suspend_requested")
+    assert event.actor_label == f"{operator.email} (token “script”)"
+
+
+def test_an_operation_is_retried_and_cancelled(robot, cluster):
+    cluster.operations.update(state="failed", error_code="internal")
+    address = f"{API}operations/{cluster.operations.get().pk}"
+    for name in ("retry", "cancel"):
+        assert robot.post(f"{address}/{name}?dry_run=true").json()["changes"]
+    assert cluster.operations.get().state == "failed"
+    assert robot.post(f"{address}/retry").json()["state"] == "running"
+    assert robot.get(robot.post(f"{address}/cancel")["Location"]).json()["kind"] == "delete"
+
+
+@pytest.mark.parametrize(
+    ("end", "status"),
+    [
+        (lambda users: OperatorToken.objects.update(expires_at=Now()), 401),
+        (lambda users: users.update(is_staff=False), 401),
+        (lambda users: users.update(is_active=False), 401),
+        (lambda users: reset_second_factor(actor=OPERATOR, user=users.get()), 401),
+        (lambda users: users.update(operator_roles=["billing"]), 403),
+    ],
+)
+def test_a_token_ends_with_its_time_and_its_owners_rights(robot, operator, end, status):
+    end(User.objects.filter(pk=operator.pk))
+    assert robot.post(f"{API}clusters/{uuid4()}/restart", REASON, format="json").status_code == status
+
+
+def test_tokens_are_bounded_and_revoked_by_their_owner(site, robot):
+    token, viewer = OperatorToken.objects.get(), sign_in()
+    assert token.digest not in site.get(reverse("admin:tenants_operatortoken_change", args=[token.pk])).text
+    assert "needs the operator role" in ask_for_token(viewer, "fleet").text
+    assert "token" not in ask_for_token(viewer, days=91).context
+    assert ["token" in ask_for_token(viewer).context for _ in range(MAX_TOKENS + 1)] == [True] * MAX_TOKENS + [False]
+    for client, status in ((viewer, 200), (site, 401)):
+        client.post(reverse("admin:tenants_operatortoken_delete", args=[token.pk]), {"post": "yes"})
+        assert robot.get(f"{API}regions").status_code == status
