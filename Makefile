@@ -30,7 +30,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
 .PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
-.PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-doors bench-installation bench-k8s bench-k8s-fleet \
+.PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
 help: ## List the targets
@@ -232,6 +232,9 @@ bench-releases: setup-development ## Compare intake and CPU with engine 1.6.0, a
 
 bench-billing: setup-development ## Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
 	@$(BIN)/python -m tools.bench.billing $(N)
+
+bench-operator: setup-development ## Compare the operator site's pages at 100 and 10,000 clusters (2 minutes)
+	@$(BIN)/python -m tools.bench.operator_pages
 
 bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)
 	$(BIN)/python -m tools.bench.api $(if $(ROWS),--rows $(ROWS))

@@ -129,6 +129,7 @@ SENTENCES: dict[str, str] = {
     "operator.adjustment.added": "Added a charge or a credit",
     "operator.arrears.time_granted": "Granted more time to pay",
     "operator.cluster.released": "Resumed changes to a paused cluster",
+    "operator.cluster.logs_read": "Read the figures and logs of a cluster’s nodes",
     "operator.cluster.woken": "Queued a cluster for reconciliation",
     "operator.installation.acknowledged": "Acknowledged a stale database",
     "operator.invoice.credited": "Issued a credit note",

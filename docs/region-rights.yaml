@@ -31,6 +31,11 @@ rules:
   - apiGroups: [""]
     resources: [pods/proxy]
     verbs: [get, create]
+  # For the logs on the operator site. The names keep other programs' logs closed; add more for larger sizes.
+  - apiGroups: [""]
+    resources: [pods/log]
+    resourceNames: [engine-0, engine-1, engine-2, engine-3, engine-4, engine-5, engine-6, engine-7, engine-8]
+    verbs: [get]
   # To report why a pod cannot be created.
   - apiGroups: [""]
     resources: [events]

@@ -13,7 +13,7 @@ from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import Action, RepairDrift
 
 # The reason of `Available` while the engine serves but cannot archive its log.
-_ARCHIVE_FAILING = "ArchiveFailing"
+ARCHIVE_FAILING = "ArchiveFailing"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 _NAMES = tuple(field.name for field in fields(Condition))
 # A condition's status, reason and message.
@@ -131,7 +131,7 @@ def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
 
 def archive_warning(conditions: Sequence[Condition]) -> str:
     """Return the message that says why the engine cannot archive its log, or ""."""
-    return next((condition.message for condition in conditions if condition.reason == _ARCHIVE_FAILING), "")
+    return next((condition.message for condition in conditions if condition.reason == ARCHIVE_FAILING), "")
 
 
 def _describe_archive_failure(cause: str) -> str:
@@ -150,7 +150,7 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
     if observed.client_failure:
         return ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
     if observed.archive_failure and desired.archives_log:
-        return ConditionStatus.TRUE, _ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
+        return ConditionStatus.TRUE, ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
     return ConditionStatus.TRUE, "PartitionsHealthy", ""
 
 

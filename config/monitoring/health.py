@@ -21,15 +21,10 @@ from django.views.decorators.http import require_safe
 from provisioning import selectors, workqueue
 from provisioning.domain.placement import format_minute
 from provisioning.models import Cluster, Region
+from provisioning.monitoring.installation import MAX_OVERDUE_RECONCILE_SECONDS, MAX_UNSENT_MAIL_SECONDS
 from provisioning.services import stale_database
 from tenants import mail
 from tenants.scoping import as_system
-
-# The clock process reconciles a cluster that is 15 s overdue. Eight times that means that nothing is reconciling.
-MAX_OVERDUE_RECONCILE_SECONDS = 120.0
-
-# A mail is first retried after a minute. If it is still unsent after five minutes, delivery is broken.
-MAX_UNSENT_MAIL_SECONDS = 300.0
 
 # Set once this process has seen all migrations applied. They stay applied, and checking costs many statements.
 _all_applied = Event()

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import math
 import secrets
 from collections.abc import Callable, Iterator
-from datetime import datetime
 from ipaddress import ip_address
 
 from django.conf import settings
 from django.db.models import Count, DurationField, ExpressionWrapper, Max, Min, Q
 from django.db.models.functions import Now
 from django.http import HttpRequest, HttpResponse
-from django.utils import timezone
 from django.views.decorators.cache import never_cache
 from django.views.decorators.gzip import gzip_page
 from django.views.decorators.http import require_safe
@@ -22,12 +19,14 @@ from prometheus_client.registry import Collector
 
 from common.errors import NotPermitted
 from config.monitoring.health import measure_wait
-from provisioning import trust, workqueue
+from provisioning import workqueue
 from provisioning.domain.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
+from provisioning.monitoring import installation
+from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.survey import load_survey
 from provisioning.services import stale_database
 from tenants import mail
-from tenants.models import AuditEvent
 from tenants.scoping import as_system
 
 
@@ -37,7 +36,7 @@ from tenants.scoping import as_system
 def metrics(request: HttpRequest) -> HttpResponse:
     """Return this process's histograms and the row counts in the Prometheus text format.
 
-    Thirteen statements, and one Redis request per region.
+    Fourteen statements, and one Redis request per region. While the clock process is down, also those of a survey.
     """
     _require_scraper(request)
     as_system()
@@ -253,28 +252,48 @@ def _regions() -> Iterator[Metric]:
 
 
 def _own_backup() -> Iterator[Metric]:
-    # A backup does not contain its own audit event, so a restored database only has the restore event.
-    events = AuditEvent.objects.filter(
-        organization=None, action__in=("installation.backed_up", "installation.restored")
-    ).order_by("-at", "-id")
-    seconds = math.inf
-    if newest := events.annotate(now=Now()).values_list("changes", "now").first():
-        changes, now = newest
-        seconds = (now - datetime.fromisoformat(changes["created_at"][1])).total_seconds()
     yield GaugeMetricFamily(
         "flowplane_installation_backup_seconds",
         "Age of the newest backup of Flowplane itself; +Inf if there is none, so that an alert on the age also fires.",
-        value=seconds,
+        value=installation.measure_backup_seconds(),
     )
 
 
 def _authority() -> Iterator[Metric]:
-    expires_at = trust.read_expiry(settings.CA_CERT_FILE)
     yield GaugeMetricFamily(
         "flowplane_ca_expiry_seconds",
         "Time until the certificate authority of all engines expires; 0 if its certificate cannot be read.",
-        value=(expires_at - timezone.now()).total_seconds() if expires_at else 0,
+        value=installation.measure_authority_seconds(),
     )
+
+
+def _survey() -> Iterator[Metric]:
+    survey = load_survey()
+    concerns = GaugeMetricFamily(
+        "flowplane_concerns",
+        "What calls for an operator: the tiles of the operator site.",
+        labels=["concern", "region"],
+    )
+    for name, concern in CONCERNS.items():
+        for region in survey.regions if concern.region_path else [""]:
+            concerns.add_metric([name, region], survey.counts[name].get(region, 0))
+    yield concerns
+    for name, resource, unit in (
+        ("flowplane_region_memory_bytes", "memory_mib", 2**20),
+        ("flowplane_region_cpu_cores", "cpu_millis", 0.001),
+    ):
+        text = "A region's total (if known), what its clusters' sizes allot, and what their nodes use."
+        family = GaugeMetricFamily(name, text, labels=["region", "kind"])
+        for region, figures in survey.regions.items():
+            family.add_metric([region, "allotted"], figures[resource] * unit)
+            family.add_metric([region, "used"], figures[f"used_{resource}"] * unit)
+            if total := figures[f"total_{resource}"]:
+                family.add_metric([region, "total"], total * unit)
+        yield family
+    releases = GaugeMetricFamily("flowplane_release_clusters", "Engine clusters by release.", labels=["release"])
+    for release, count in survey.releases.items():
+        releases.add_metric([release], count)
+    yield releases
 
 
 # Each function runs at most one statement.
@@ -292,4 +311,5 @@ _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _regions,
     _own_backup,
     _authority,
+    _survey,
 )

@@ -49,15 +49,31 @@ class OperatorSite(AdminSite):
 
         return [
             path("revenue/", self.admin_view(self.revenue), name="revenue"),
+            path("busiest/", self.admin_view(self.busiest), name="busiest"),
+            path("upgrades/", self.admin_view(self.upgrades), name="upgrades"),
             *actions.list_urls(self),
             *super().get_urls(),
         ]
+
+    def busiest(self, request: HttpRequest) -> TemplateResponse:
+        """Show the clusters that use most CPU."""
+        from provisioning.admin import fleet  # noqa: PLC0415 - as above
+
+        return TemplateResponse(request, "admin/busiest.html", self.each_context(request) | fleet.busiest())
+
+    def upgrades(self, request: HttpRequest) -> TemplateResponse:
+        """Show the releases in use, and the changes between them."""
+        from provisioning.admin import fleet  # noqa: PLC0415 - as above
+
+        return TemplateResponse(request, "admin/upgrades.html", self.each_context(request) | fleet.upgrades())
 
     def revenue(self, request: HttpRequest) -> TemplateResponse:
         """Show a month's revenue, usage and margin by region."""
         from provisioning.admin import revenue  # noqa: PLC0415 - as above
 
-        context = self.each_context(request) | revenue.overview(request.GET.get("month"))
+        context = self.each_context(request) | revenue.overview(
+            request.GET.get("month"), is_fresh="fresh" in request.GET
+        )
         return TemplateResponse(request, "admin/revenue.html", context)
 
     def each_context(self, request: HttpRequest) -> dict[str, Any]:

@@ -13,7 +13,13 @@ from console.navigation import Link
 # A page is a model's label, or the URL name of a page without a model. A tab opens its first page.
 TABS = {
     "Overview": ("index",),
-    "Clusters": ("provisioning.Cluster", "provisioning.Operation", "provisioning.Backup", "provisioning.Orphan"),
+    "Clusters": (
+        "provisioning.Cluster",
+        "busiest",
+        "provisioning.Operation",
+        "provisioning.Backup",
+        "provisioning.Orphan",
+    ),
     "Organizations": (
         "tenants.Organization",
         "tenants.User",
@@ -23,7 +29,7 @@ TABS = {
         "provisioning.Announcement",
     ),
     "Regions": ("provisioning.Region",),
-    "Upgrades": ("provisioning.Release", "provisioning.Channel"),
+    "Upgrades": ("upgrades", "provisioning.Release", "provisioning.Channel"),
     "Billing": (
         "revenue",
         "billing.Invoice",

@@ -7,6 +7,7 @@ from provisioning.admin import (
     backups,
     catalogue,
     clusters,
+    concerns,
     operations,
     organizations,
     orphans,
@@ -14,6 +15,8 @@ from provisioning.admin import (
     price_books,
     revenue,
 )
+
+concerns.add_filters()
 
 __all__ = [
     "announcements",

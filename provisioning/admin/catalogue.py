@@ -7,11 +7,13 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from django.contrib import admin, messages
+from django.contrib.admin.views.main import ChangeList
 from django.db import transaction
 from django.db.models import F, ManyToManyField, Model, Q, QuerySet
 from django.forms import CheckboxSelectMultiple, ModelForm
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import redirect
+from django.template.loader import render_to_string
 from django.template.response import TemplateResponse
 from django.urls import URLPattern, path
 from django.views.decorators.http import require_POST
@@ -19,10 +21,12 @@ from django.views.decorators.http import require_POST
 from common.errors import Conflict
 from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseForm, SizeForm
 from provisioning.admin.impacts import describe_availability, on_clusters
+from provisioning.admin.rooms import add_rooms
 from provisioning.domain.enums import RegionState, label_of
 from provisioning.domain.placement import KUBERNETES_CAP, format_minute
 from provisioning.domain.releases import CURRENT_RELEASE
 from provisioning.models import Channel, Cluster, Region, Release, Size
+from provisioning.monitoring.survey import load_survey
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
 from provisioning.services.losses import NOT_COPIED
@@ -84,7 +88,7 @@ class StateFilter(admin.SimpleListFilter):
 class RegionAdmin(CatalogueAdmin):
     """Regions, with their utilization, state and reachability."""
 
-    list_display = ("name", "slug", "backend", "state", "utilization", "last_response", "labels", "domain")
+    list_display = ("name", "slug", "backend", "state", "utilization", "memory", "cpu", "last_response", "labels")
     list_filter = (StateFilter, "backend")
     form = RegionForm
     fixed_in_use = ("backend", "domain")
@@ -138,6 +142,28 @@ class RegionAdmin(CatalogueAdmin):
         started_before = Cluster.objects.leased().filter(claimed_at__lt=F("region__maintenance_since"))
         in_progress = started_before.filter(region_id=object_id).count()
         return super().change_view(request, object_id, form_url, (extra_context or {}) | {"in_progress": in_progress})
+
+    def get_changelist_instance(self, request: HttpRequest) -> ChangeList:
+        """Load the capacity of all listed regions at once."""
+        page = super().get_changelist_instance(request)
+        add_rooms(page.result_list, load_survey())
+        return page
+
+    def render_change_form(self, request: HttpRequest, context: dict[str, Any], *args: Any, **kwargs: Any) -> Any:
+        """Add an existing region's capacity."""
+        if region := context["original"]:
+            add_rooms([region], load_survey())
+        return super().render_change_form(request, context, *args, **kwargs)
+
+    @admin.display(description="allotted memory")
+    def memory(self, region: Any) -> str:
+        """Return the memory's figures and trend."""
+        return render_to_string("admin/parts/room.html", {"room": region.rooms[0]}) if region.rooms else ""
+
+    @admin.display(description="allotted CPU")
+    def cpu(self, region: Any) -> str:
+        """Return the CPU's figures and trend."""
+        return render_to_string("admin/parts/room.html", {"room": region.rooms[1]}) if region.rooms else ""
 
     def run_action(self, request: HttpRequest, slug: str, name: str) -> HttpResponse:
         """Start or end maintenance or draining."""

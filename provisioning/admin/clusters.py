@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
-from datetime import datetime
-from typing import Any, cast
+from typing import Any
 from uuid import UUID
 
 from django.contrib import admin, messages
 from django.db.models import QuerySet
 from django.http import Http404, HttpRequest, HttpResponse
-from django.shortcuts import redirect
+from django.shortcuts import get_object_or_404, redirect
 from django.template.response import TemplateResponse
 from django.urls import URLPattern, path
-from django.utils.html import format_html, format_html_join
+from django.utils.html import format_html
 from django.utils.safestring import SafeString
 from django.utils.text import Truncator
 from django.views.decorators.http import require_POST
@@ -22,16 +21,21 @@ from django.views.decorators.http import require_POST
 from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
-from provisioning.admin.concerns import CONCERNS
+from provisioning.admin.concerns import ConcernFilter
+from provisioning.admin.nodes import describe_nodes
+from provisioning.backends.engine.names import parse_id
 from provisioning.domain.enums import STEP_TITLES, ConditionStatus, ConditionType, PauseReason, label_of
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import Unmanaged
 from provisioning.former.details import former_engine_table
-from provisioning.models import Backup, Cluster, ClusterQuerySet, Operation
+from provisioning.models import Backup, Cluster, Operation
+from provisioning.monitoring import readings
+from provisioning.monitoring.concerns import problem_of
 from provisioning.services import stale_database
 from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of, page_of, yes_or_no
+from tenants.auth.operators import may_write
 from tenants.models import AuditEvent, Credential, Membership
 from tenants.roles import Role
 
@@ -68,22 +72,6 @@ class StalledFilter(ConditionFilter):
     condition = ConditionType.STALLED
 
 
-class ConcernFilter(admin.SimpleListFilter):
-    """Filters clusters by the sections of the overview page."""
-
-    title = "problem"
-    parameter_name = "concern"
-
-    def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """Return one choice per concern."""
-        return [(name, concern.title) for name, concern in CONCERNS.items()]
-
-    def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Return the clusters that have the selected concern."""
-        concern = CONCERNS.get(self.value() or "")
-        return concern.select(cast(ClusterQuerySet, queryset)) if concern else queryset
-
-
 class DeletedFilter(admin.SimpleListFilter):
     """Hides soft-deleted clusters by default."""
 
@@ -95,8 +83,8 @@ class DeletedFilter(admin.SimpleListFilter):
         return [("yes", "Only deleted clusters")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Return deleted clusters if selected, and existing ones otherwise. The detail page finds both."""
-        if "/change/" in request.path:
+        """Return deleted clusters if selected, and existing ones otherwise. A concern and a page find both."""
+        if "/change/" in request.path or (ConcernFilter.parameter_name in request.GET and not self.value()):
             return queryset
         return queryset.exclude(deleted_at=None) if self.value() else queryset.filter(deleted_at=None)
 
@@ -143,7 +131,6 @@ class ClusterAdmin(OperatorAdmin):
 
     list_display = ("name", "organization", "phase", "problem", "region", "release")
     list_filter = (
-        ConcernFilter,
         "lifecycle",
         AvailableFilter,
         StalledFilter,
@@ -163,9 +150,6 @@ class ClusterAdmin(OperatorAdmin):
     readonly_fields = (
         "id",
         "created_at",
-        "phase",
-        "condition_table",
-        "exit_table",
         "former_engine",
         "generations",
         "owner",
@@ -183,9 +167,6 @@ class ClusterAdmin(OperatorAdmin):
                     "organization",
                     "owner",
                     "related",
-                    "phase",
-                    "condition_table",
-                    "exit_table",
                     "former_engine",
                 )
             },
@@ -252,6 +233,32 @@ class ClusterAdmin(OperatorAdmin):
         rows: QuerySet[Cluster] = super().get_queryset(request)
         return selectors.with_operation(rows)
 
+    def get_search_results(self, request: HttpRequest, queryset: QuerySet[Cluster], search_term: str) -> Any:
+        """Find a whole id by its index."""
+        if cluster_id := parse_id(search_term.strip()):
+            return queryset.filter(pk=cluster_id), False
+        return super().get_search_results(request, queryset, search_term)
+
+    def get_fieldsets(self, request: HttpRequest, obj: Any = None) -> Any:
+        """Fold the named groups, so that the nodes and conditions have the page."""
+        return [
+            (name, {**group, "classes": ["collapse"] if name else []})
+            for name, group in super().get_fieldsets(request, obj)
+        ]
+
+    def render_change_form(self, request: HttpRequest, context: dict[str, Any], *args: Any, **kwargs: Any) -> Any:
+        """Add the cluster's status and its nodes."""
+        row = context["original"]
+        has_logs = row.deleted_at is None and row.release.is_managed
+        context |= describe_nodes(row) | {
+            "badges": status.cluster_badges(row),
+            "conditions": status.condition_table(row),
+            "may_read_logs": has_logs and may_write(request, "provisioning_cluster_logs"),
+            "may_reconcile": may_write(request, "provisioning_cluster_reconcile"),
+            "may_unpause": may_write(request, "provisioning_cluster_unpause"),
+        }
+        return super().render_change_form(request, context, *args, **kwargs)
+
     def get_urls(self) -> list[URLPattern]:
         """Add the action URLs ahead of the admin's catch-all pattern."""
         wrap = self.admin_site.admin_view
@@ -267,6 +274,7 @@ class ClusterAdmin(OperatorAdmin):
                 wrap(require_POST(self.unpause)),
                 name="provisioning_cluster_unpause",
             ),
+            path("<uuid:cluster_id>/logs/", wrap(require_POST(self.read_logs)), name="provisioning_cluster_logs"),
             *super().get_urls(),
         ]
 
@@ -278,27 +286,12 @@ class ClusterAdmin(OperatorAdmin):
     @admin.display
     def problem(self, row: Cluster) -> str:
         """Return the truncated reason why the cluster is stalled or unavailable."""
-        return Truncator(status.problem_of(row)).chars(90)
+        return Truncator(problem_of(row)).chars(90)
 
     @admin.display(description="changes observed / requested")
     def generations(self, row: Cluster) -> str:
         """Return the observed and desired generations."""
         return f"{row.observed_generation} / {row.spec_generation}"
-
-    @admin.display(description="conditions")
-    def condition_table(self, row: Cluster) -> SafeString:
-        """Return a table of the conditions and their messages."""
-        return status.condition_table(row)
-
-    @admin.display(description="unexpected exits")
-    def exit_table(self, row: Cluster) -> str:
-        """Return the nodes' latest exits, newest first, with the times at which they were noticed."""
-        exits = (
-            (f"{datetime.fromisoformat(entry['at']):%Y-%m-%d %H:%M:%S}", entry["node_id"], entry["cause"])
-            for entry in reversed(row.exits)
-        )
-        rows = format_html_join("", "<tr><td>{} UTC</td><td>Node {}</td><td>{}</td></tr>", exits)
-        return format_html("<table>{}</table>", rows) if rows else "None"
 
     @admin.display
     def owner(self, row: Cluster) -> str:
@@ -356,6 +349,12 @@ class ClusterAdmin(OperatorAdmin):
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
         messages.success(request, f"Cluster “{row.name}” is queued. A worker will reconcile it within seconds.")
         return redirect("admin:provisioning_cluster_change", cluster_id)
+
+    def read_logs(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
+        """Have the clock process read the nodes' figures and logs."""
+        row = get_object_or_404(Cluster.objects.managed(), pk=cluster_id)
+        readings.request_logs(actor=operator_of(request), cluster=row)
+        return redirect(page_of(row))
 
     def unpause(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Unpause the cluster, so that workers apply its desired state again."""

@@ -20,10 +20,10 @@ from django.utils.timesince import timesince
 
 from provisioning import selectors, services
 from provisioning.admin import status
-from provisioning.admin.concerns import unfinished
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.placement import format_minute
 from provisioning.models import Operation, OperationStep
+from provisioning.monitoring.concerns import unfinished
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.lists import RecentValuesFilter

@@ -15,8 +15,9 @@ from django.utils.text import capfirst
 
 from billing.entitlements import plan_of
 from billing.models import Invoice, LimitException, Subscription
-from provisioning.admin.usage import ALLOTTED, format_gib
+from provisioning.admin.rooms import format_gib
 from provisioning.models import Cluster, Operation
+from provisioning.monitoring.capacity import ALLOTTED
 from provisioning.selectors.quota import measure_quota
 from tenants.admin import people
 from tenants.admin.display import link, list_of, page_of

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from typing import Any
 from uuid import UUID
@@ -21,6 +22,7 @@ from django.views.decorators.http import require_POST
 from common.errors import Conflict
 from provisioning.domain.enums import OrphanState, PauseReason
 from provisioning.models import Cluster, Installation, Orphan
+from provisioning.monitoring.installation import measure_authority_seconds, measure_backup_seconds
 from provisioning.services import orphans, stale_database
 from tenants.admin.base import OperatorAdmin, operator_of
 
@@ -179,7 +181,7 @@ def _describe_field(row: Cluster, name: str) -> tuple[str, object]:
 class InstallationAdmin(OperatorAdmin):
     """Shows whether the database is stale, and which clusters and credentials are affected."""
 
-    list_display = ("__str__", "state", "paused_clusters", "credential_count", "sequence")
+    list_display = ("__str__", "state", "own_backup", "authority", "paused_clusters", "credential_count", "sequence")
     fields = readonly_fields = (
         "state",
         "stale_since",
@@ -188,6 +190,18 @@ class InstallationAdmin(OperatorAdmin):
         "credential_table",
         "sequence",
     )
+
+    @admin.display(description="Flowplane’s last backup")
+    def own_backup(self, _: Installation) -> str:
+        """Return the age of the newest backup of Flowplane itself."""
+        seconds = measure_backup_seconds()
+        return "None" if math.isinf(seconds) else f"{seconds / 3600:,.0f} h ago"
+
+    @admin.display(description="certificate authority")
+    def authority(self, _: Installation) -> str:
+        """Return how long the authority is still valid."""
+        seconds = measure_authority_seconds()
+        return f"Expires in {seconds / 86400:,.0f} days" if seconds > 0 else "Expired or unreadable"
 
     def get_urls(self) -> list[URLPattern]:
         """Add the acknowledge URL ahead of the admin's catch-all pattern."""

@@ -25,6 +25,7 @@ from billing.selectors.budgets import list_organizations_over_budget
 from billing.selectors.payments import list_organizations_in_arrears
 from billing.selectors.revenue import NO_REGION, RegionRevenue, compute_cost, find_region_costs, sum_revenue
 from provisioning.models import Region, Size
+from provisioning.monitoring.revenue import find_kept
 from tenants.admin.base import OperatorAdmin
 from tenants.db_time import database_now
 
@@ -68,19 +69,20 @@ class RevenueRow:
     margin: str = ""
 
 
-def overview(month: str | None) -> dict[str, Any]:
+def overview(month: str | None, *, is_fresh: bool) -> dict[str, Any]:
     """Return the page's context. Raises `InvalidRequest` for a text that is no month."""
     now = database_now()
     period = min(Period.parse(month), Period.at(now)) if month else Period.at(now)
-    regions = sum_revenue(period, now)
+    regions, computed_at = (None if is_fresh else find_kept(period)) or (sum_revenue(period, now), None)
     return {
+        "computed_at": computed_at,
         "title": f"Revenue in {period.month:%B %Y}",
         "period": period,
         "is_present": period == Period.at(now),
         "currency": settings.BILLING_CURRENCY,
         "meter_titles": METER_TITLES.values(),
         "total": _format_amounts(sum((region.amounts for region in regions.values()), Counter())),
-        "rows": _build_rows(regions, period, now),
+        "rows": _build_rows(regions, period, computed_at or now),
         "over_budget": [
             (
                 budget,

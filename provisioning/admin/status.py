@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 
 from django.utils.html import format_html, format_html_join
@@ -21,6 +21,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.placement import format_minute
 from provisioning.domain.verdicts import Verdict
 from provisioning.models import Cluster, Region
+from provisioning.monitoring.capacity import is_nearly_full
 from provisioning.selectors import OperationDetail
 from tenants.admin.display import badge
 
@@ -32,13 +33,14 @@ _VERDICTS = {
     Verdict.NEEDS_YOU: ("Waiting for owner", "warning"),
     Verdict.NEEDS_US: ("Waiting for operator", "bad"),
 }
-_NEARLY_FULL = 0.9
 
 
 def cluster_badges(row: Cluster) -> SafeString:
     """Return badges for the phase and anything that blocks workers. `row` must come from `selectors.with_operation`."""
     phase = selectors.phase_of(row)
     badges = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
+    if conditions.archive_warning(conditions.from_json(row.conditions)):
+        badges.append(badge("Archive behind", "bad"))
     if row.pause_reason:
         badges.append(badge("Paused", "bad"))
     if row.region.maintenance_since is not None:
@@ -48,29 +50,17 @@ def cluster_badges(row: Cluster) -> SafeString:
     return _join_badges(badges)
 
 
-def problem_of(row: Cluster) -> str:
-    """Return the message that explains why a cluster is stalled or unavailable, or "" if there is none."""
-    messages = {condition.type: condition.message for condition in conditions.from_json(row.conditions)}
-    return messages.get(ConditionType.STALLED) or messages.get(ConditionType.AVAILABLE, "")
-
-
-def pending_action_of(row: Cluster) -> str:
-    """Return what the reconciler does or waits for, or "" if the cluster is up to date."""
-    stored = conditions.from_json(row.conditions)
-    return next((condition.message for condition in stored if condition.type is ConditionType.UP_TO_DATE), "")
-
-
 def condition_table(row: Cluster) -> SafeString:
     """Return all conditions, each with its message and the time of its last change."""
     lines = format_html_join(
         "",
-        "<tr><td>{}</td><td>{}</td><td class='nowrap'>{}</td></tr>",
+        "<tr><td>{}</td><td class='quiet'>{}</td><td class='across'>{}</td></tr>",
         (
-            (_condition_badge(condition), condition.message, _since(condition))
+            (_condition_badge(condition), _since(condition), condition.message)
             for condition in conditions.from_json(row.conditions)
         ),
     )
-    return format_html("<table>{}</table>", lines) if lines else badge("Not observed yet")
+    return format_html("<table class='stack concern'>{}</table>", lines) if lines else badge("Not observed yet")
 
 
 def operation_badge(view: OperationDetail) -> SafeString:
@@ -80,14 +70,14 @@ def operation_badge(view: OperationDetail) -> SafeString:
     return badge(label_of(view.state), "good" if view.state is OperationState.SUCCEEDED else "neutral")
 
 
-def region_badges(region: Region) -> SafeString:
+def region_badges(region: Region, figures: Mapping[str, int]) -> SafeString:
     """Return badges for the region's state, and for being unreachable or full."""
     badges = [badge(label_of(region.state), "warning" if region.state is RegionState.MAINTENANCE else "neutral")]
     if region.unreachable_since is not None:
         badges.append(badge("Unreachable", "bad"))
     if not region.capacity.has_room:
         badges.append(badge("Full", "bad"))
-    elif (region.capacity.utilization or 0) > _NEARLY_FULL:
+    elif is_nearly_full(region, figures):
         badges.append(badge("Nearly full", "warning"))
     return _join_badges(badges)
 

@@ -10,6 +10,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.figures import NodeFigures
 from provisioning.domain.former import FormerEngines
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
@@ -55,6 +56,12 @@ class ClusterBackend(Protocol):
 
     def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
         """Ask a node for its cluster's started instances. Return None if it is not running or not ready."""
+
+    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+        """Ask a node for its use of memory, CPU and disk. One that does not run has the status `NO_RESPONSE`."""
+
+    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+        """Return the end of a node's log as `log_excerpt` reduces it, also after an exit. Empty if there is none."""
 
     def installed_releases(self) -> Sequence[str] | None:
         """Return the releases that this process can start, or None if they are fetched on demand. Makes no request."""

@@ -12,6 +12,7 @@ from provisioning.models.clusters import (
     Cluster,
     ClusterQuerySet,
 )
+from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
 from provisioning.models.installation import Announcement, Installation, Orphan
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
@@ -29,11 +30,14 @@ __all__ = [
     "Channel",
     "Cluster",
     "ClusterQuerySet",
+    "ClusterReading",
     "Installation",
+    "KeptFigures",
     "Operation",
     "OperationStep",
     "Orphan",
     "Region",
+    "RegionDay",
     "Release",
     "Size",
     "SleepCalendar",

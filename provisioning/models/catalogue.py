@@ -15,6 +15,7 @@ from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, Gateway
 
 BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
+_TOTAL_HELP = "What engines can have. It only serves forecasts and alerts. Empty in a local region: its machine’s."
 
 
 class Region(models.Model):
@@ -37,6 +38,8 @@ class Region(models.Model):
     max_clusters = models.PositiveIntegerField(
         null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
     )
+    total_memory_gib = models.PositiveIntegerField("total memory in GiB", null=True, blank=True, help_text=_TOTAL_HELP)
+    total_cores = models.PositiveIntegerField("total CPU cores", null=True, blank=True, help_text=_TOTAL_HELP)
     # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
     cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
     draining_since = models.DateTimeField(null=True, blank=True, editable=False)

@@ -301,6 +301,7 @@ class Cluster(OwnedByOrganization):
             models.Index(fields=["organization", "-claimed_at"], name="cluster_served"),
             models.Index(fields=["organization", "-created_at", "-id"], name="cluster_newest_first"),
             models.Index(fields=["cleanup_due_at"], condition=Q(cleanup_due_at__isnull=False), name="cluster_cleanup"),
+            models.Index(fields=["created_at"], name="cluster_created"),
         ]
 
     def __str__(self) -> str:
@@ -401,7 +402,10 @@ class Backup(OwnedByOrganization):
                 fields=["cluster"], condition=Q(state=BackupState.PENDING.value), name="backup_one_wanted"
             ),
         ]
-        indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="backup_newest_first")]
+        indexes = [
+            models.Index(fields=["organization", "-created_at", "-id"], name="backup_newest_first"),
+            models.Index(fields=["created_at"], name="backup_created"),
+        ]
 
     def __str__(self) -> str:
         return f"Backup {self.number} of cluster {self.cluster_id}"

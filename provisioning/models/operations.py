@@ -52,7 +52,13 @@ class Operation(OwnedByOrganization):
                 name="operation_one_open",
             )
         ]
-        indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first")]
+        indexes = [
+            models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first"),
+            models.Index(fields=["created_at"], name="operation_created"),
+            models.Index(
+                fields=["kind", "created_at"], condition=Q(state=OperationState.FAILED.value), name="operation_failed"
+            ),
+        ]
 
     def __str__(self) -> str:
         return f"{label_of(self.kind)}: {self.cluster}"

@@ -30,6 +30,7 @@ _WRITERS: dict[str, tuple[OperatorRole, ...]] = {
     "billing_limitexception_": (OperatorRole.SUPPORT, OperatorRole.BILLING),
     "provisioning_": (OperatorRole.FLEET,),
     "provisioning_announcement_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
+    "provisioning_cluster_logs": (OperatorRole.SUPPORT, OperatorRole.FLEET),
     "provisioning_cluster_reconcile": (OperatorRole.SUPPORT, OperatorRole.FLEET),
     "provisioning_operation_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
     "tenants_": (OperatorRole.SUPPORT,),

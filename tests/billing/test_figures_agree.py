@@ -17,9 +17,12 @@ from billing.models import InstanceGap, Invoice
 from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.selectors.months import load_months
+from billing.selectors.revenue import sum_revenue
 from billing.services.corrections import issue_credit_note
 from billing.services.invoices import run_invoices
 from billing.services.rollup import roll_up_final_periods
+from provisioning.models import KeptFigures
+from provisioning.monitoring.revenue import find_kept, keep_revenue
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.scoping import scope
@@ -139,6 +142,17 @@ def test_revenue_is_less_credit_notes_and_margin_less_costs(site, period):
     seconds = (period.until - period.since).total_seconds()
     assert cost == 500 + round(640 * (seconds - 77_777 - 333_331) / seconds)
     assert margin == local - cost
+
+
+@pytest.mark.usefixtures("month")
+def test_kept_revenue_is_the_computed_one_until_an_operator_asks_again(site, period):
+    keep_revenue()
+    assert find_kept(period)[0] == sum_revenue(period, database_now()) != {}
+
+    KeptFigures.objects.update(figures={})
+    address = f"{reverse('admin:revenue')}?month={period}"
+    assert find_cents(text_of(site, address)) == [0]
+    assert find_cents(text_of(site, f"{address}&fresh=yes"))[0] > 0
 
 
 @pytest.mark.usefixtures("month")

@@ -309,7 +309,10 @@ def test_selectors_match_their_pods(objects: list[Object]) -> None:
 def permissions_of(role: Object) -> dict[str, set[str]]:
     verbs: dict[str, set[str]] = {}
     for rule in role["rules"]:
-        assert rule.keys() == {"apiGroups", "resources", "verbs"}
+        is_log = "pods/log" in rule["resources"]
+        assert rule.keys() == {"apiGroups", "resources", "verbs", *(["resourceNames"] if is_log else [])}
+        if is_log:
+            assert {name.rstrip("0123456789") for name in rule["resourceNames"]} == {"engine-"}
         for resource in rule["resources"]:
             assert resource not in verbs
             verbs[resource] = set(rule["verbs"])
@@ -322,7 +325,8 @@ def test_chart_grants_exactly_the_used_permissions(rendered: dict[str, list[Obje
     assert permissions_of(get_object(objects, "ClusterRole", "flowplane-flowplane-watch")) == {
         key: {"list", "watch"} for key in READ_BY_WATCH
     }
-    for name, accounts in (("engines", ["worker", "clock"]), ("watch", ["watch"])):
+    assert permissions_of(get_object(objects, "ClusterRole", "flowplane-flowplane-logs")) == {"pods/log": {"get"}}
+    for name, accounts in (("engines", ["worker", "clock"]), ("logs", ["clock"]), ("watch", ["watch"])):
         binding = get_object(objects, "ClusterRoleBinding", f"flowplane-flowplane-{name}")
         assert [subject["name"] for subject in binding["subjects"]] == accounts
         assert binding["roleRef"]["name"] == binding["metadata"]["name"]
@@ -336,7 +340,7 @@ def test_chart_grants_exactly_the_used_permissions(rendered: dict[str, list[Obje
 def test_guide_lists_exactly_the_used_permissions() -> None:
     guide = permissions_of(yaml.safe_load(REGION_RIGHTS.read_text()))
     watched = {key: verbs | ({"watch"} if key in READ_BY_WATCH else set()) for key, verbs in USED_PERMISSIONS.items()}
-    assert guide == watched | {"ingresses": {"list", "watch", "create", "patch", "delete"}}
+    assert guide == watched | {"pods/log": {"get"}, "ingresses": {"list", "watch", "create", "patch", "delete"}}
 
 
 def test_no_permission_allows_privilege_escalation(objects: list[Object]) -> None:

@@ -166,6 +166,15 @@ def test_accounts_have_exactly_the_used_permissions(installed: Kubernetes, worke
             assert is_allowed is (verb in permissions.get(resource, ())), (account.name, verb, resource)
 
 
+def test_only_the_clock_reads_logs_and_only_those_of_engines(installed: Kubernetes) -> None:
+    for name, pod, error in (
+        ("clock", "engine-98", "NotFound"),
+        ("clock", "web", "Forbidden"),
+        ("worker", "engine-0", "Forbidden"),
+    ):
+        assert error in Account(installed, name).refusal("get", "--raw", f"/api/v1/namespaces/default/pods/{pod}/log")
+
+
 @pytest.mark.parametrize("name", ["web", "migration"])
 def test_other_accounts_have_no_permissions(installed: Kubernetes, name: str) -> None:
     account = Account(installed, name)

@@ -23,6 +23,7 @@ from provisioning import services, workqueue
 from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, OperationStep, Region
+from provisioning.monitoring.survey import keep_survey
 from provisioning.services import orphans, stale_database
 from tenants.models import MailKind, OutgoingMail
 from tests.config.archives import make_manifest
@@ -128,6 +129,7 @@ def test_overdue_mail_fails_readiness(client: WebClient) -> None:
 def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
     conditions = [{"type": ConditionType.AVAILABLE.value, "status": ConditionStatus.TRUE.value}]
     Cluster.objects.filter(pk=cluster.pk).update(conditions=conditions, due_at=Now() - timedelta(seconds=30))
+    keep_survey()
     with CaptureQueriesContext(connection) as queries:
         response = client.get("/metrics")
     text = response.content.decode()
@@ -138,7 +140,7 @@ def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
     waited = next(line for line in text.splitlines() if line.startswith("flowplane_turns_overdue_seconds "))
     assert float(waited.split()[1]) >= 29
     assert "flowplane_http_request_seconds_bucket" in text
-    assert len([query for query in queries if "provisioning_" in query["sql"] or "tenants_" in query["sql"]]) == 12
+    assert len([query for query in queries if "provisioning_" in query["sql"] or "tenants_" in query["sql"]]) == 13
 
 
 def sample(client: WebClient, name: str) -> float | None:

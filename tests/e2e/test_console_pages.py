@@ -101,6 +101,29 @@ def test_pages_of_a_point_in_time(ada, checker, cluster_id):
     checker.check()
 
 
+def test_pages_of_the_operator_site(ada, checker, stack, cluster_id):
+    page, own = ada.page, ada.page.context.cookies()
+    page.goto("about:blank")
+    page.context.add_cookies(
+        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
+    )
+    try:
+        ada.open(f"/operator/provisioning/cluster/{cluster_id}/change/")
+        page.get_by_role("button", name="Read figures and logs").click()
+        expect(page.locator("#nodes")).to_contain_text("INFO log_read")
+        checker.check()
+        page.get_by_role("link", name="Restart").click()
+        page.get_by_label("Reason").fill("Ticket 7")
+        page.get_by_role("button", name="Preview").click()
+        checker.check()
+        tabs = [link.get_attribute("href") for link in page.locator(".tabs a").all()]
+        forms = ("/operator/provisioning/region/local/change/", "/operator/billing/pricebook/add/")
+        checker.crawl(*tabs, *forms, follows=lambda _: False)
+        assert len(checker.checked) == 12
+    finally:
+        page.context.add_cookies(own)
+
+
 def test_pages_of_a_former_engine(ada, checker, stack, cluster_id):
     check_former_engine_pages(ada, checker, stack, cluster_id)
 

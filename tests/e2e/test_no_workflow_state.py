@@ -146,6 +146,21 @@ def act_as_operator(stack: Stack, operator, customer, cluster_id: str) -> None:
     wait_for(lambda: "Reason: Ticket 7" in customer.page(mailbox) or None, seconds=60, what="The mail")
 
 
+def inspect_as_operator(stack: Stack, operator, cluster_id: str, secrets: Mapping[str, str]) -> None:
+    """Read the node's figures and its log, in which a library's error quotes workflow state."""
+    folder = RegionFolder(stack.home.region / "local").cluster(UUID(cluster_id)).node(0).log
+    log, path = folder / "earlier.log", f"/operator/provisioning/cluster/{cluster_id}"
+    written = log.read_text()
+    event = "2026-01-01 12:00:00,000 ERROR flowplane_engine.node quoted"
+    log.write_text(written + "".join(f"KeyError: {it}\n{event} to={it} reason={it}\n" for it in secrets.values()))
+    operator.press(f"{path}/logs/")
+    wait_for(lambda: "Log of node 0" in operator.page(f"{path}/change/") or None, seconds=60, what="The log")
+    log.write_text(written)
+    shown = "".join(map(operator.page, (f"{path}/change/", "/operator/", "/operator/busiest/")))
+    assert all(part in shown for part in (">Serving<", "ERROR quoted", "INFO log_read"))
+    assert [name for name, secret in secrets.items() if secret in shown] == []
+
+
 def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
@@ -182,6 +197,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
             operation = customer.api("POST", f"/clusters/{cluster_id}/{change}", {})
             assert customer.wait_for_operation(operation)["state"] == "succeeded"
         act_as_operator(stack, operator, customer, cluster_id)
+        inspect_as_operator(stack, operator, cluster_id, canaries | {"instance key": view.instance_key})
         (backup,) = customer.api("GET", f"/clusters/{cluster_id}/backups")["items"]
         restore = customer.api("POST", f"/clusters/{cluster_id}/restore-backup", {"backup": backup["id"]})
         assert customer.wait_for_operation(restore)["state"] == "succeeded"

@@ -16,6 +16,7 @@ from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
+from provisioning.monitoring.survey import keep_survey
 from provisioning.services.reconcile_results import MAX_EXITS
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent
@@ -29,7 +30,9 @@ pytestmark = pytest.mark.django_db
 
 
 def sections(site):
-    return {section.title: section for section in site.get("/operator/").context["sections"] if section.count}
+    """Return the tiles that count any cluster or operation."""
+    found = site.get("/operator/").context["sections"]
+    return {it.title: it for it in found if it.count and re.search("/(cluster|operation)/", it.url)}
 
 
 def test_idle_fleet_needs_no_attention(site, alice, region):
@@ -115,8 +118,10 @@ def test_query_count_does_not_grow_with_clusters(site, region):
             first, *_ = make_clusters(make_organization(), 3)
             first.operations.create(organization=first.organization, kind="resize", spec_generation=1, error_code="x")
         Cluster.objects.update(was_healthy=True, pause_reason=PauseReason.STALE_DATABASE, channel="next")
+        keep_survey()
         with CaptureQueriesContext(connection) as queries:
-            page(site, "index")
+            for name in ("index", "upgrades", "busiest"):
+                page(site, name)
             for name in ("provisioning_operation", "provisioning_cluster", "tenants_organization"):
                 page(site, f"{name}_changelist")
         return len(queries)

@@ -13,6 +13,7 @@ from uuid import UUID
 
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
+from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
@@ -44,6 +45,7 @@ class FakeNode:
     is_single: bool = False
     # It has served with replicas, so it refuses to run alone.
     has_joined: bool = False
+    figures: NodeFigures = field(default_factory=lambda: NodeFigures(NodeStatus.SERVING))
     # (release, timeline) of the rollback data.
     previous: tuple[str, int] | None = None
 
@@ -189,6 +191,15 @@ class FakeRegion:
         cluster = self.clusters.get(cluster_id, FakeCluster())
         node = cluster.nodes.get(node_id, FakeNode())
         return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
+
+    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+        self._raise("read_figures", self.faults)
+        node = self.clusters.get(cluster_id, FakeCluster()).nodes.get(node_id, FakeNode())
+        return node.figures if node.healthy else NodeFigures(NodeStatus.NO_RESPONSE)
+
+    def read_log(self, cluster_id: UUID, node_id: int) -> list[str]:
+        self._raise("read_log", self.faults)
+        return [f"2026-01-01 12:00:00 INFO node_seen node={node_id}"]
 
     def installed_releases(self) -> list[str] | None:
         return self.releases

@@ -57,7 +57,7 @@ class MeasuredPage:
 
 
 @dataclass(frozen=True)
-class _Reader:
+class PageReader:
     """A signed-in user on one connection."""
 
     connection: http.client.HTTPConnection
@@ -101,18 +101,18 @@ def _measure_pages(bench: Testbench) -> list[MeasuredPage]:
         web_process(bench, {}) as port,
         contextlib.closing(http.client.HTTPConnection("localhost", port)) as connection,
     ):
-        reader = _Reader(connection, seeded["cookie"])
+        reader = PageReader(connection, seeded["cookie"])
         # These first requests also load each page's templates.
         pages = [MeasuredPage(*entry) for entry in seeded["pages"].items() if reader.get(entry[1]) == HTTPStatus.OK]
         for page in pages * ROUNDS:
             started = time.perf_counter()
             reader.get(page.path)
             page.milliseconds.append((time.perf_counter() - started) * 1000)
-        _read_statements(bench, reader, pages)
+        read_statements(bench, reader, pages)
     return pages
 
 
-def _read_statements(bench: Testbench, reader: _Reader, pages: Sequence[MeasuredPage]) -> None:
+def read_statements(bench: Testbench, reader: PageReader, pages: Sequence[MeasuredPage]) -> None:
     """Request each page once more, while the server logs every statement. Nothing else uses this database."""
     with superuser(bench) as database:
         database.autocommit = True

@@ -18,6 +18,8 @@ from redis import Redis
 from config.celery import app
 from provisioning import executor
 from provisioning.backends.base import ClusterBackend, FoundCluster
+from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState
 
 __all__ = ["app"]
@@ -75,6 +77,9 @@ class ConvergedBackend:
 
     def read_usage(self, cluster_id: UUID, node_id: int) -> None:
         """Give no reading, because few reconciliations take one."""
+
+    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+        return NodeFigures(NodeStatus.SERVING)
 
     def read_region_record(self) -> Mapping[str, Any]:
         return {}

@@ -1,5 +1,6 @@
 # Alerts for the table in docs/runbook.md. List this file in Prometheus' rule_files, or set the chart's
 # monitoring.prometheusRule.enabled. Every web process reports the whole fleet, so the rules take max(), never sum().
+# The annotation `concern` names the rule's tile and filter on the operator site.
 groups:
   - name: flowplane
     rules:
@@ -7,24 +8,28 @@ groups:
         expr: max without (instance, pod) (flowplane_installation_set_back) == 1
         labels: {severity: critical}
         annotations:
+          concern: stale
           summary: The database is stale. A region has seen a newer copy.
           runbook: docs/runbook.md#stale-database
       - alert: FlowplaneClustersHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="set_back"}) > 0
         labels: {severity: critical}
         annotations:
+          concern: held
           summary: Reconciliation of {{ $value }} clusters is paused.
           runbook: docs/runbook.md#paused-clusters
       - alert: FlowplaneDeletionsHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="unexplained"}) > 0
         labels: {severity: critical}
         annotations:
+          concern: held
           summary: Unrequested deletions of {{ $value }} clusters are paused.
           runbook: docs/runbook.md#deletion-limit
       - alert: FlowplaneLeftoversWaiting
         expr: max without (instance, pod) (flowplane_leftovers_waiting) > 0
         labels: {severity: warning}
         annotations:
+          concern: orphans
           summary: Orphaned resources are waiting for an operator.
           runbook: docs/runbook.md#orphans
       - alert: FlowplaneClustersMissing
@@ -32,6 +37,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          concern: missing
           summary: Clusters are missing from their regions.
           runbook: docs/runbook.md#orphans
       - alert: FlowplaneLeftoversNotRemoved
@@ -39,6 +45,7 @@ groups:
         for: 3h
         labels: {severity: warning}
         annotations:
+          concern: removing
           summary: The deletion of orphaned resources is stuck.
           runbook: docs/runbook.md#orphans
       - alert: FlowplaneBackupsOverdue
@@ -46,6 +53,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
+          concern: backup
           summary: Scheduled backups of {{ $value }} clusters are overdue.
           runbook: docs/runbook.md#a-backup-failed-or-is-overdue
       - alert: FlowplaneBackupFailed
@@ -55,24 +63,28 @@ groups:
           <= max without (instance, pod) (flowplane_backups{state="failed"} offset 1h)
         labels: {severity: warning}
         annotations:
+          concern: backup_failed
           summary: A backup has failed within the last hour.
           runbook: docs/runbook.md#a-backup-failed-or-is-overdue
       - alert: FlowplaneOwnBackupOverdue
         expr: max without (instance, pod) (flowplane_installation_backup_seconds) > 2 * 86400
         labels: {severity: warning}
         annotations:
+          concern: own_backup
           summary: Flowplane itself has no backup from the last two days.
           runbook: docs/admin/backup-of-flowplane.md
       - alert: FlowplaneClustersStalled
         expr: max without (instance, pod) (flowplane_clusters{stalled="true"}) > 0
         labels: {severity: warning}
         annotations:
+          concern: stalled
           summary: Clusters are stalled and need an operator.
           runbook: docs/runbook.md#quarantined-clusters
       - alert: FlowplaneRegionSilent
         expr: max without (instance, pod) (flowplane_region_silent_seconds) > 60
         labels: {severity: critical}
         annotations:
+          concern: unreachable
           summary: The region {{ $labels.region }} is unreachable.
           runbook: docs/runbook.md#a-region-is-unreachable
       - alert: FlowplaneRegionNotWatched
@@ -80,24 +92,28 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          concern: unwatched
           summary: No watch process is watching the region {{ $labels.region }}.
           runbook: docs/runbook.md#redis-is-unavailable
       - alert: FlowplaneDeletionStuck
         expr: max without (instance, pod) (flowplane_operation_step_seconds{step="remove"}) > 900
         labels: {severity: warning}
         annotations:
+          concern: operations
           summary: A deletion has waited for over 15 minutes. Its operation says why.
           runbook: docs/runbook.md
       - alert: FlowplaneOperationStuck
         expr: max without (instance, pod) (flowplane_operation_step_seconds{step!="remove"}) > 3600
         labels: {severity: warning}
         annotations:
+          concern: operations
           summary: A step {{ $labels.step }} has waited for over an hour. Its operation says why.
           runbook: docs/runbook.md
       - alert: FlowplaneAuthorityExpiring
         expr: min without (instance, pod) (flowplane_ca_expiry_seconds) < 90 * 86400
         labels: {severity: warning}
         annotations:
+          concern: authority
           summary: The certificate authority expires within 90 days, or cannot be read. No engine is trusted without it.
           runbook: docs/runbook.md#certificates
       - alert: FlowplaneRegionNearlyFull
@@ -106,14 +122,133 @@ groups:
           / max without (instance, pod) (flowplane_region_max_clusters) > 0.9
         labels: {severity: warning}
         annotations:
+          concern: full
           summary: The region {{ $labels.region }} is {{ $value | humanizePercentage }} full.
           runbook: docs/admin/operating.md#regions
       - alert: FlowplaneReconciliationOverdue
         expr: max without (instance, pod) (flowplane_turns_overdue_seconds) > 120
         labels: {severity: critical}
         annotations:
+          concern: overdue
           summary: Clusters are waiting for a worker. Check worker, clock, PostgreSQL and Redis.
           runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable
+      - alert: FlowplaneClustersDown
+        expr: max without (instance, pod) (flowplane_concerns{concern="unhealthy"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          concern: unhealthy
+          summary: Clients cannot use {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#alerts
+      - alert: FlowplaneClustersDegraded
+        expr: max without (instance, pod) (flowplane_concerns{concern="degraded"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          concern: degraded
+          summary: A node is unhealthy in {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#a-node-has-exited
+      - alert: FlowplaneRepairsFailing
+        expr: max without (instance, pod) (flowplane_concerns{concern="failing"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          concern: failing
+          summary: Workers keep failing to repair {{ $value }} clusters in {{ $labels.region }}, which still serve.
+          runbook: docs/runbook.md#backup-store-and-region-errors
+      - alert: FlowplaneClustersRestarting
+        expr: max without (instance, pod) (flowplane_concerns{concern="restarting"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: restarting
+          summary: Nodes have exited three times within an hour in {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#a-node-has-exited
+      - alert: FlowplaneArchiveBehind
+        expr: max without (instance, pod) (flowplane_concerns{concern="archive"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          concern: archive
+          summary: The log of {{ $value }} clusters in {{ $labels.region }} is not being archived.
+          runbook: docs/runbook.md#backup-store-and-region-errors
+      - alert: FlowplaneCertificatesExpiring
+        expr: max without (instance, pod) (flowplane_concerns{concern="certificate"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          concern: certificate
+          summary: The certificates of {{ $value }} clusters in {{ $labels.region }} are due, but are not being reissued.
+          runbook: docs/runbook.md#certificates
+      - alert: FlowplaneStoreCleanupFailing
+        expr: max without (instance, pod) (flowplane_concerns{concern="cleanup"}) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          concern: cleanup
+          summary: Expired backup data of {{ $value }} clusters in {{ $labels.region }} is not being deleted.
+          runbook: docs/runbook.md#backup-store-and-region-errors
+      - alert: FlowplaneOperationsWaiting
+        expr: max without (instance, pod) (flowplane_concerns{concern="operations"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          concern: operations
+          summary: Operations in {{ $labels.region }} have failed or are slow. Each says why.
+          runbook: docs/runbook.md#alerts
+      - alert: FlowplaneUpgradeFailed
+        expr: max without (instance, pod) (flowplane_concerns{concern="upgrade_failed"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: upgrade_failed
+          summary: An upgrade in {{ $labels.region }} has failed within the last day.
+          runbook: docs/runbook.md#alerts
+      - alert: FlowplaneClustersBehind
+        expr: max without (instance, pod) (flowplane_concerns{concern="behind"}) > 0
+        for: 14d
+        labels: {severity: info}
+        annotations:
+          concern: behind
+          summary: A later release is waiting for {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/admin/catalogue.md
+      - alert: FlowplaneFormerEngines
+        expr: max without (instance, pod) (flowplane_concerns{concern="former"}) > 0
+        for: 14d
+        labels: {severity: info}
+        annotations:
+          concern: former
+          summary: The former engine still has {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/admin/former-engines.md
+      - alert: FlowplaneRegionLacksRoom
+        expr: max without (instance, pod) (flowplane_concerns{concern="full"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          concern: full
+          summary: Over 90 % of the memory, CPU or cluster limit of {{ $labels.region }} is allotted.
+          runbook: docs/admin/operating.md#regions
+      - alert: FlowplaneMailUnsent
+        expr: max without (instance, pod) (flowplane_concerns{concern="mail"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: mail
+          summary: Mail is not being delivered.
+          runbook: docs/admin/connections.md
+      - alert: FlowplanePaymentErrors
+        expr: max without (instance, pod) (flowplane_concerns{concern="payments"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          concern: payments
+          summary: Requests to the payment provider keep failing.
+          runbook: docs/runbook.md#payments-do-not-arrive
+      - alert: FlowplaneInvoiceNumbersUnconfirmed
+        expr: max without (instance, pod) (flowplane_concerns{concern="numbers"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: numbers
+          summary: No invoice is issued until an operator confirms the last number.
+          runbook: docs/runbook.md#stale-database
       - alert: FlowplaneMetricsAbsent
         expr: absent(flowplane_turns_overdue_seconds)
         for: 5m

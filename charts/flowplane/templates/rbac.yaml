@@ -62,6 +62,19 @@ rules:
     verbs: [list, create, patch, delete]
   {{- end }}
 ---
+# For the clock process, which reads the end of an engine's log when an operator asks.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-logs
+  {{- $metadata | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [pods/log]
+    # No admission policy applies to reading, so the names keep other programs' logs closed.
+    resourceNames: [{{ range until 99 }}{{ if . }}, {{ end }}engine-{{ . }}{{ end }}]
+    verbs: [get]
+---
 # For the watch process. It requests only metadata, but Kubernetes has no metadata-only permission.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -95,7 +108,7 @@ rules:
     resources: [servicemonitors]
     verbs: [list, watch]
   {{- end }}
-{{- range $role, $accounts := dict "engines" (list "worker" "clock") "watch" (list "watch") }}
+{{- range $role, $accounts := dict "engines" (list "worker" "clock") "logs" (list "clock") "watch" (list "watch") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -11,6 +11,7 @@ from flowplane_engine.node.management import NOT_READY, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
 from flowplane_engine.rpc.http import HttpResponse
 from flowplane_engine.storage.usage import count_started
+from flowplane_engine.support.process_use import describe_use
 
 if TYPE_CHECKING:
     from flowplane_engine.app.view_host import ViewHost
@@ -53,7 +54,7 @@ class NodeStatus:
         return json_response({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _get_status(self, _: Query) -> HttpResponse:
-        return json_response(self.describe())
+        return json_response(self.describe() | describe_use())
 
     def describe(self) -> dict[str, Any]:
         """Return the node's status."""

@@ -23,6 +23,7 @@ from flowplane_engine.rpc.http import HttpHead
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
+from flowplane_engine.support.process_use import count_child
 
 if TYPE_CHECKING:
     from flowplane_engine.app.resource_use import ResourceMeter
@@ -156,13 +157,15 @@ class ViewChild:
             key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
             own_sources=(backup or prefix, prefix),
         )
-        return subprocess.Popen(
+        process = subprocess.Popen(
             [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],
             stdin=connection.fileno(),
             # Ctrl-C is for the node.
             process_group=0,
             preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
         )
+        count_child("view", process.pid)
+        return process
 
     async def _serve(self, content: bytes) -> bytes:
         match request := protocol.read_view_request(content):

@@ -16,6 +16,7 @@ from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.program import find_program
 from flowplane_engine.log.safety_copy import SafetyCopy
 from flowplane_engine.support.children import exit_with_parent
+from flowplane_engine.support.process_use import count_child
 
 if TYPE_CHECKING:
     from flowplane_engine.log.client import LogClient
@@ -96,6 +97,7 @@ class LogServer:
             close_fds=False,
             preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
         )
+        count_child("log server", self._process.pid)
 
     def kill(self) -> None:
         """Kill the process. Everything it acknowledged is on disk."""

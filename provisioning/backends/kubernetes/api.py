@@ -21,6 +21,7 @@ import urllib3
 from urllib3.exceptions import HTTPError, ProtocolError, ReadTimeoutError
 
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
+from provisioning.backends.engine.log_excerpt import MAX_BYTES, MAX_LINES
 from provisioning.backends.kubernetes.connection import ApiConnection
 from provisioning.backends.kubernetes.errors import (
     TOO_MANY_REQUESTS,
@@ -31,8 +32,8 @@ from provisioning.backends.kubernetes.errors import (
     error_from_response,
     parse_retry_after,
 )
-from provisioning.backends.kubernetes.kinds import Kind, Object, name_in
-from provisioning.backends.kubernetes.names import MANAGER
+from provisioning.backends.kubernetes.kinds import POD, Kind, Object, name_in
+from provisioning.backends.kubernetes.names import ENGINE, MANAGER
 from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.errors import RegionUnreachable
 
@@ -45,6 +46,7 @@ WATCH_SECONDS = 60
 WATCH_IDLE_SECONDS = 75.0
 # The API server returns these if a pod is unreachable or does not exist.
 POD_UNREACHABLE_STATUSES = frozenset({404, 500, 502, 503, 504})
+NO_LOG_STATUSES = frozenset({400, 404})
 METADATA_ONLY = "application/json;as=PartialObjectMetadata{list};g=meta.k8s.io;v=v1"
 
 
@@ -232,6 +234,19 @@ class Api:
                 return None
             self._raise_for_status(response, request)
         return NodeResponse(response.status, response.data)
+
+    def read_log(self, namespace: str, pod: str, *, is_previous: bool) -> bytes:
+        """Return the end of the engine container's output, or nothing if the pod or that run does not exist."""
+        limits = {"tailLines": str(MAX_LINES), "limitBytes": str(MAX_BYTES)}
+        query = {"container": ENGINE, "previous": "true" if is_previous else "", **limits}
+        request = ApiRequest("GET", f"{POD.path(namespace, pod)}/log", "pod's log", query, accept="*/*")
+        with self._throttle.request_slot():
+            response = self._request(request)
+        if response.status in NO_LOG_STATUSES:
+            return b""
+        if response.status >= 400:
+            self._raise_for_status(response, request)
+        return response.data
 
     def _request_json(self, request: ApiRequest) -> Object:
         with self._throttle.request_slot():

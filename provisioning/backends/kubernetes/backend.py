@@ -14,6 +14,8 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
+from provisioning.backends.engine.figures import NodeFigures, read_figures
+from provisioning.backends.engine.log_excerpt import build_excerpt
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
@@ -113,6 +115,15 @@ class KubernetesBackend:
         """Return warnings about the region's values; raise `Permanent` if no engine could start with them."""
         self._settings.require_image()
         return list(check_region(self._api, self._charts, self._settings))
+
+    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+        """See `ClusterBackend`. Takes one request."""
+        return read_figures(PodProxyClient(self._api, namespace_of(cluster_id), node_id))
+
+    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+        """See `ClusterBackend`. Takes two requests. A log goes with its pod."""
+        read = partial(self._api.read_log, namespace_of(cluster_id), pod_of(node_id))
+        return build_excerpt(read(is_previous=True), read(is_previous=False))
 
     def installed_releases(self) -> None:
         """See `ClusterBackend`. Only a kubelet can tell whether an image exists; `reserve` asks one."""

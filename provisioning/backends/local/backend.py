@@ -14,6 +14,7 @@ from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.endpoint import find_client_failure
+from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
@@ -22,6 +23,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.logs import read_excerpt
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
@@ -72,6 +74,17 @@ class LocalBackend:
         """See `ClusterBackend`."""
         folder = self._region.cluster(cluster_id).node(node_id)
         return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
+
+    @translate_os_errors()
+    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+        """See `ClusterBackend`."""
+        return read_figures(node_of(self._region.cluster(cluster_id).node(node_id)).client)
+
+    @translate_os_errors()
+    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+        """See `ClusterBackend`."""
+        self._require_region()
+        return read_excerpt(self._region.cluster(cluster_id).node(node_id))
 
     def installed_releases(self) -> Sequence[str]:
         """See `ClusterBackend`."""

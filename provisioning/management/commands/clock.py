@@ -15,6 +15,7 @@ from django.db import close_old_connections, connection
 
 from billing.services import arrears, backup_storage, collection, invoice_mails, invoices, receivables, rollup
 from common import pulse
+from provisioning.monitoring import readings, revenue, survey
 from provisioning.reconciler.periodic import (
     DuePoller,
     clean_up_regions,
@@ -47,6 +48,8 @@ RECEIVABLES_EVERY_SECONDS = 30.0
 PAYMENTS_EVERY_SECONDS = 2.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 ROLLUP_EVERY_SECONDS = 300.0
+LOGS_EVERY_SECONDS = 2.0
+REVENUE_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
@@ -83,6 +86,10 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RECEIVABLES_EVERY_SECONDS, review_receivables),
             (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
+            (survey.INTERVAL.total_seconds(), BackgroundTask(survey.keep_survey)),
+            (survey.INTERVAL.total_seconds(), BackgroundTask(readings.read_due)),
+            (LOGS_EVERY_SECONDS, BackgroundTask(readings.read_requested, is_due=readings.has_requests)),
+            (REVENUE_EVERY_SECONDS, BackgroundTask(revenue.keep_revenue)),
             (RETENTION_EVERY_SECONDS, collection.delete_old_events),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
@@ -103,7 +110,7 @@ class Command(BaseCommand):
 class BackgroundTask:
     """A periodic task that may take long. It runs in a thread with its own connection, one run at a time."""
 
-    def __init__(self, task: Callable[[], object], *, is_due: Callable[[], bool]) -> None:
+    def __init__(self, task: Callable[[], object], *, is_due: Callable[[], bool] = lambda: True) -> None:
         self._task, self._is_due = task, is_due
         self._thread: threading.Thread | None = None
 

@@ -110,6 +110,123 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: flowplane-flowplane-logs
+  labels:
+    app.kubernetes.io/name: flowplane
+    app.kubernetes.io/instance: north
+    app.kubernetes.io/component: rights
+    app.kubernetes.io/managed-by: Helm
+rules:
+- apiGroups:
+  - ''
+  resources:
+  - pods/log
+  resourceNames:
+  - engine-0
+  - engine-1
+  - engine-2
+  - engine-3
+  - engine-4
+  - engine-5
+  - engine-6
+  - engine-7
+  - engine-8
+  - engine-9
+  - engine-10
+  - engine-11
+  - engine-12
+  - engine-13
+  - engine-14
+  - engine-15
+  - engine-16
+  - engine-17
+  - engine-18
+  - engine-19
+  - engine-20
+  - engine-21
+  - engine-22
+  - engine-23
+  - engine-24
+  - engine-25
+  - engine-26
+  - engine-27
+  - engine-28
+  - engine-29
+  - engine-30
+  - engine-31
+  - engine-32
+  - engine-33
+  - engine-34
+  - engine-35
+  - engine-36
+  - engine-37
+  - engine-38
+  - engine-39
+  - engine-40
+  - engine-41
+  - engine-42
+  - engine-43
+  - engine-44
+  - engine-45
+  - engine-46
+  - engine-47
+  - engine-48
+  - engine-49
+  - engine-50
+  - engine-51
+  - engine-52
+  - engine-53
+  - engine-54
+  - engine-55
+  - engine-56
+  - engine-57
+  - engine-58
+  - engine-59
+  - engine-60
+  - engine-61
+  - engine-62
+  - engine-63
+  - engine-64
+  - engine-65
+  - engine-66
+  - engine-67
+  - engine-68
+  - engine-69
+  - engine-70
+  - engine-71
+  - engine-72
+  - engine-73
+  - engine-74
+  - engine-75
+  - engine-76
+  - engine-77
+  - engine-78
+  - engine-79
+  - engine-80
+  - engine-81
+  - engine-82
+  - engine-83
+  - engine-84
+  - engine-85
+  - engine-86
+  - engine-87
+  - engine-88
+  - engine-89
+  - engine-90
+  - engine-91
+  - engine-92
+  - engine-93
+  - engine-94
+  - engine-95
+  - engine-96
+  - engine-97
+  - engine-98
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: flowplane-flowplane-watch
   labels:
     app.kubernetes.io/name: flowplane
@@ -171,6 +288,24 @@ subjects:
 - kind: ServiceAccount
   name: worker
   namespace: flowplane
+- kind: ServiceAccount
+  name: clock
+  namespace: flowplane
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: flowplane-flowplane-logs
+  labels:
+    app.kubernetes.io/name: flowplane
+    app.kubernetes.io/instance: north
+    app.kubernetes.io/component: rights
+    app.kubernetes.io/managed-by: Helm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: flowplane-flowplane-logs
+subjects:
 - kind: ServiceAccount
   name: clock
   namespace: flowplane

@@ -19,7 +19,8 @@ from embedded.http_client import wait_for
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import RestorePoint
 from provisioning.backends.engine.cleanup import StoreFolder
-from provisioning.backends.engine.node import DAMAGE_MESSAGE
+from provisioning.backends.engine.log_excerpt import RESTARTED
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeStatus
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
@@ -214,6 +215,18 @@ def test_a_killed_engine_is_detected_and_restarted_with_its_instances(harness: H
     assert after.restarts == before.restarts + 1
     assert after.last_exit.startswith("The engine exited unexpectedly: its process was killed")
     assert waiting(harness, shared) == {1, 2}
+    earlier, _, present = "\n".join(with_retries(harness.backend.read_log, shared.cluster_id, 0)).rpartition(RESTARTED)
+    assert " INFO log_read partition=1 " in earlier
+    assert " INFO log_read partition=1 " in present
+
+
+def test_a_node_reports_its_figures_and_an_absent_one_nothing(harness: Harness, shared: DesiredCluster) -> None:
+    figures = with_retries(harness.backend.read_figures, shared.cluster_id, 0)
+    assert (figures.status, figures.led_partitions) == (NodeStatus.SERVING, 1)
+    assert all((figures.cpu_ms, figures.uptime_ms, figures.memory_bytes, figures.position, figures.disk_free_bytes))
+
+    assert with_retries(harness.backend.read_figures, shared.cluster_id, 1).status is NodeStatus.NO_RESPONSE
+    assert with_retries(harness.backend.read_log, shared.cluster_id, 1) == []
 
 
 def test_the_last_written_region_record_is_read_back(harness: Harness) -> None:

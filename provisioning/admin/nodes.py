@@ -1,0 +1,45 @@
+"""Shows a cluster's nodes: their figures, exits and logs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import datetime, timedelta
+from typing import Any
+
+from provisioning.admin.rooms import format_cores, format_gib
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.models import Cluster, ClusterReading
+from tenants.admin.display import badge
+
+_TONES = {NodeStatus.SERVING: "good", NodeStatus.STARTING: "neutral", NodeStatus.STOPPING: "neutral"}
+_COLUMNS: dict[str, tuple[str, Callable[[int], str]]] = {
+    "uptime_ms": ("Up for", lambda ms: str(timedelta(seconds=ms // 1000))),
+    "led_partitions": ("Partitions led", str),
+    "cpu_millis": ("CPU", format_cores),
+    "memory_bytes": ("Memory", lambda size: f"{size >> 20:,} MiB"),
+    "log_bytes": ("Log size", lambda size: f"{size >> 20:,} MiB"),
+    "disk_free_bytes": ("Free disk", lambda size: format_gib(size >> 20)),
+    "unarchived_records": ("Records to archive", "{:,}".format),
+    "unviewed_records": ("Records to view", "{:,}".format),
+}
+
+
+def describe_nodes(row: Cluster) -> dict[str, Any]:
+    """Return the context of the cluster page's section on nodes."""
+    reading = ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
+    return {
+        "reading": reading,
+        "node_columns": [title for title, _ in _COLUMNS.values()],
+        "nodes": [
+            (
+                badge(node["status"].replace("_", " ").capitalize(), _TONES.get(node["status"], "bad")),
+                [
+                    (title, "-" if node.get(name) is None else show(node[name]))
+                    for name, (title, show) in _COLUMNS.items()
+                ],
+            )
+            for node in reading.nodes
+        ],
+        "logs": ["\n".join(reversed(lines)) for lines in reading.logs],
+        "exits": [entry | {"at": datetime.fromisoformat(entry["at"])} for entry in reversed(row.exits)],
+    }

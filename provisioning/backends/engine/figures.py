@@ -1,0 +1,61 @@
+"""Reads a node's figures, in any kind of region. Only numbers and a known status pass."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from provisioning.backends.engine.client import NodeClient
+from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
+
+_MAX_NUMBER = 2**53
+
+
+@dataclass(frozen=True, slots=True)
+class NodeFigures:
+    """What a node has measured. A figure that its release lacks is None.
+
+    Attributes:
+        memory_bytes, cpu_ms: with its log server and its view. Before release 1.7.0, only the node's own memory.
+        position: the records in the log so far.
+    """
+
+    status: NodeStatus
+    memory_bytes: int | None = None
+    cpu_ms: int | None = None
+    uptime_ms: int | None = None
+    led_partitions: int | None = None
+    position: int | None = None
+    log_bytes: int | None = None
+    disk_free_bytes: int | None = None
+    unarchived_records: int | None = None
+    unviewed_records: int | None = None
+
+
+def read_figures(client: NodeClient) -> NodeFigures:
+    """Return a node's figures. One request."""
+    response = client.request("GET", "status", timeouts=TIMEOUTS)
+    if response is None:
+        return NodeFigures(NodeStatus.NO_RESPONSE)
+    body = response.content
+    same = ("uptime_ms", "position", "log_bytes", "disk_free_bytes", "unarchived_records", "unviewed_records")
+    try:
+        return NodeFigures(
+            NodeStatus(body["reason"] or body["state"]),
+            memory_bytes=_number(body.get("total_memory_bytes", body.get("memory_bytes"))),
+            cpu_ms=_number(body.get("total_cpu_ms")),
+            led_partitions=_count_led(body),
+            **{name: _number(body.get(name)) for name in same},
+        )
+    except (ValueError, LookupError, TypeError):
+        return NodeFigures(NodeStatus.UNKNOWN)
+
+
+def _count_led(body: dict[str, Any]) -> int | None:
+    if not {"partitions", "node_id"} <= body.keys():
+        return None
+    return sum(partition["leader"] == body["node_id"] for partition in body["partitions"])
+
+
+def _number(value: object) -> int | None:
+    return value if type(value) is int and 0 <= value <= _MAX_NUMBER else None

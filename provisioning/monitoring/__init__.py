@@ -1,0 +1,1 @@
+"""What operators see of the whole fleet: concerns, capacity, the nodes' figures and revenue."""

@@ -1,0 +1,276 @@
+"""All that calls for an operator. Each of `CONCERNS` gets a tile, a filter and a metric, and needs an alert rule."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any
+
+from django.db.models import DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet
+from django.db.models.fields.json import KT
+from django.db.models.functions import Cast, Now
+from django.utils.timesince import timesince
+
+from billing.models import NumberSeries, Payer
+from provisioning import conditions, selectors, workqueue
+from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
+from provisioning.domain.enums import (
+    OPEN_STATES,
+    BackupState,
+    ConditionStatus,
+    ConditionType,
+    FormerState,
+    OperationKind,
+    OperationState,
+    OrphanState,
+    StepKind,
+    StepState,
+    label_of,
+)
+from provisioning.domain.releases import version_order
+from provisioning.domain.spec import Lifecycle
+from provisioning.domain.verdicts import Verdict
+from provisioning.models import (
+    IS_MANAGED,
+    Backup,
+    Channel,
+    Cluster,
+    ClusterQuerySet,
+    Installation,
+    Operation,
+    OperationStep,
+    Orphan,
+    Region,
+    Release,
+)
+from provisioning.monitoring import capacity, installation
+from tenants import mail
+from tenants.models import OutgoingMail
+
+RELEASE_CHANGES = (OperationKind.UPGRADE, OperationKind.DOWNGRADE)
+# A verdict needs an operation's steps and its organization's history, so only the oldest without an error get one.
+MAX_VERDICTS = 200
+RESTARTS_PER_HOUR = 3
+FAILURES_IN_A_ROW = 3
+_HOUR, _DAY = timedelta(hours=1), timedelta(days=1)
+
+_REGION_PATHS: dict[type[Model], str] = {
+    Cluster: "region",
+    Operation: "cluster__region",
+    Backup: "cluster__region",
+    Orphan: "region",
+    Region: "slug",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Concern:
+    """A reason to look at some rows of a model. `explain` takes a cluster that `select` returned."""
+
+    title: str
+    model: type[Model]
+    select: Callable[[Any], QuerySet[Any]]
+    explain: Callable[[Any], str] | None = None
+    is_urgent: bool = False
+
+    @property
+    def region_path(self) -> str:
+        """The lookup from a row to its region, or "" if it has none."""
+        return _REGION_PATHS.get(self.model, "")
+
+    @property
+    def order(self) -> str:
+        """The field by which the overview takes its first rows."""
+        return "created_at" if self.model in (Cluster, Operation) else "pk"
+
+
+def problem_of(row: Cluster) -> str:
+    """Return the message that explains why a cluster is stalled or unavailable, or "" if there is none."""
+    messages = {condition.type: condition.message for condition in conditions.from_json(row.conditions)}
+    return messages.get(ConditionType.STALLED) or messages.get(ConditionType.AVAILABLE, "")
+
+
+def _pending_action_of(row: Cluster) -> str:
+    """Return what the reconciler does or waits for, or "" if the cluster is up to date."""
+    stored = conditions.from_json(row.conditions)
+    return next((condition.message for condition in stored if condition.type is ConditionType.UP_TO_DATE), "")
+
+
+_STALLED = [{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}]
+_AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
+_AWAITS_NODE = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "AwaitHealthy"}]) | Q(
+    conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "StartEngine"}]
+)
+
+
+def _expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select running clusters that have been healthy. Those with an open operation are reported through it."""
+    changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+    return rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
+
+
+def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
+    return _expected_to_serve(rows).exclude(conditions__contains=_AVAILABLE)
+
+
+def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select clusters that serve without one of their nodes. The next failure may stop them."""
+    return _expected_to_serve(rows).filter(_AWAITS_NODE, conditions__contains=_AVAILABLE)
+
+
+def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
+    versions = list(Release.objects.values_list("pk", flat=True))
+    is_behind = Q(pk__in=())
+    for channel, default in Channel.objects.values_list("pk", "default_release"):
+        earlier = [version for version in versions if version_order(version) < version_order(default)]
+        is_behind |= Q(channel=channel, release__in=earlier)
+    return rows.counted().filter(is_behind)
+
+
+def _failing(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select serving clusters whose upkeep fails. Without an operation, no error stalls them."""
+    return _expected_to_serve(rows).filter(
+        failures__gte=FAILURES_IN_A_ROW, pause_reason="", conditions__contains=_AVAILABLE
+    )
+
+
+def _restarting(rows: ClusterQuerySet) -> QuerySet[Cluster]:
+    since = Cast(KT(f"exits__-{RESTARTS_PER_HOUR}__at"), DateTimeField())
+    return rows.managed().alias(exits_since=since).filter(lifecycle=Lifecycle.RUNNING, exits_since__gt=Now() - _HOUR)
+
+
+def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select clusters whose certificate is in its last third or damaged. Normally it is reissued within seconds."""
+    drifted = rows.managed().filter(conditions__contains=[{"reason": "RepairDrift"}])
+    return drifted.filter(conditions__icontains=CERTIFICATE_DRIFT)
+
+
+def _stuck(rows: QuerySet[Operation]) -> QuerySet[Operation]:
+    has_error = Q(state=OperationState.FAILED) | ~Q(error_code="")
+    oldest = unfinished(rows).exclude(has_error).order_by("created_at").values("pk")[:MAX_VERDICTS]
+    views = selectors.operations_across_organizations(Operation.objects.filter(pk__in=oldest))
+    slow = [view.id for view in views if view.verdict not in (None, Verdict.PROGRESSING)]
+    return unfinished(rows).filter(has_error | Q(pk__in=slow))
+
+
+def _nearly_full(rows: QuerySet[Region]) -> QuerySet[Region]:
+    sums = capacity.sum_regions()
+    return rows.filter(pk__in=[row.pk for row in rows if capacity.is_nearly_full(row, sums.get(row.pk, {}))])
+
+
+def _if(is_so: Callable[[], bool]) -> Callable[[QuerySet[Any]], QuerySet[Any]]:
+    return lambda rows: rows if is_so() else rows.none()
+
+
+def _orphans(state: OrphanState) -> Callable[[QuerySet[Orphan]], QuerySet[Orphan]]:
+    return lambda rows: rows.filter(state=state, ended_at=None)
+
+
+CONCERNS = {
+    "unhealthy": Concern("Unhealthy", Cluster, _unhealthy, problem_of, is_urgent=True),
+    "degraded": Concern("Serving with an unhealthy node", Cluster, _degraded, _pending_action_of),
+    "stalled": Concern(
+        "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of
+    ),
+    "failing": Concern("Repairs failing", Cluster, _failing, _pending_action_of),
+    "restarting": Concern("Restarting often", Cluster, _restarting, lambda row: row.exits[-1]["cause"]),
+    "archive": Concern(
+        "Archive behind",
+        Cluster,
+        lambda rows: rows.managed().filter(conditions__contains=[{"reason": conditions.ARCHIVE_FAILING}]),
+        problem_of,
+        is_urgent=True,
+    ),
+    "certificate": Concern("Certificate expiring", Cluster, _certificate_due, _pending_action_of),
+    "cleanup": Concern(
+        "Store cleanup failing", Cluster, lambda rows: rows.exclude(cleanup_error=""), lambda row: row.cleanup_error
+    ),
+    "overdue": Concern(
+        "Waiting for a worker",
+        Cluster,
+        lambda rows: rows.filter(due_at__lt=Now() - timedelta(seconds=installation.MAX_OVERDUE_RECONCILE_SECONDS)),
+        is_urgent=True,
+    ),
+    "held": Concern(
+        "Paused",
+        Cluster,
+        lambda rows: rows.managed().exclude(pause_reason=""),
+        lambda row: f"{label_of(row.pause_reason)}. Workers change nothing until an operator unpauses the cluster.",
+        is_urgent=True,
+    ),
+    "backup": Concern(
+        "Backup overdue",
+        Cluster,
+        ClusterQuerySet.backup_overdue,
+        lambda row: (
+            f"It has had no backup for {timesince(row.newest_at)}. One is due every {row.backup_every_hours} h."
+        ),
+    ),
+    "behind": Concern(
+        "Behind their channel",
+        Cluster,
+        _behind_channel,
+        lambda row: f"It runs {row.release_id}. The channel “{row.channel}” is at {row.channel.default_release_id}.",
+    ),
+    "former": Concern(
+        "On a former engine",
+        Cluster,
+        lambda rows: rows.live().exclude(IS_MANAGED),
+        lambda row: f"It is on {row.release_id}. Only its owner can move it to the new engine.",
+    ),
+    "operations": Concern("Stuck or slow operations", Operation, _stuck),
+    "upgrade_failed": Concern(
+        "Upgrades failed in 24 h",
+        Operation,
+        lambda rows: rows.filter(kind__in=RELEASE_CHANGES, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
+    ),
+    "backup_failed": Concern(
+        "Backups failed in 24 h",
+        Backup,
+        lambda rows: rows.filter(state=BackupState.FAILED, created_at__gt=Now() - _DAY),
+    ),
+    "missing": Concern("Missing from their region", Orphan, _orphans(OrphanState.MISSING), is_urgent=True),
+    "orphans": Concern("Orphans to decide", Orphan, _orphans(OrphanState.FOUND)),
+    "removing": Concern("Orphans being deleted", Orphan, _orphans(OrphanState.REMOVING)),
+    "unreachable": Concern(
+        "Regions unreachable", Region, lambda rows: rows.exclude(unreachable_since=None), is_urgent=True
+    ),
+    "unwatched": Concern(
+        "Regions not watched",
+        Region,
+        lambda rows: rows.filter(pk__in=[row.pk for row in rows if not workqueue.is_watched(row.pk)]),
+    ),
+    "full": Concern("Regions nearly full", Region, _nearly_full),
+    "stale": Concern("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
+    "own_backup": Concern(
+        "Flowplane’s backup overdue",
+        Installation,
+        _if(lambda: installation.measure_backup_seconds() > 2 * _DAY.total_seconds()),
+    ),
+    "authority": Concern(
+        "Certificate authority expiring",
+        Installation,
+        _if(lambda: installation.measure_authority_seconds() < 90 * _DAY.total_seconds()),
+    ),
+    "mail": Concern(
+        "Mails unsent",
+        OutgoingMail,
+        lambda rows: rows.filter(
+            pk__in=mail.backlog(), created_at__lt=Now() - timedelta(seconds=installation.MAX_UNSENT_MAIL_SECONDS)
+        ),
+    ),
+    "payments": Concern("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
+    "numbers": Concern("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
+}
+
+
+def unfinished(rows: QuerySet[Operation]) -> QuerySet[Operation]:
+    """Return open operations and failed ones that were not superseded, except deletions in their undo window."""
+    later = Operation.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
+    later = later.exclude(kind=OperationKind.UPDATE)  # a new name or schedule does not fix a failure
+    has_failed = Q(~Exists(later), state=OperationState.FAILED, spec_generation=F("cluster__spec_generation"))
+    window = OperationStep.objects.filter(operation=OuterRef("pk"), kind=StepKind.UNDO_WINDOW, state=StepState.RUNNING)
+    in_undo_window = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())
+    reconciled = Cluster.objects.live().filter(IS_MANAGED | ~Q(former_engine_state=FormerState.UNTOUCHED))
+    return rows.filter(Q(state__in=OPEN_STATES) | has_failed, cluster__in=reconciled).exclude(in_undo_window)

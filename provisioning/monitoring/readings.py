@@ -1,0 +1,124 @@
+"""Reads the nodes' figures in rotation, and their logs when an operator asks.
+
+The clock process does both, so the web process needs no access to a region.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from dataclasses import asdict
+from datetime import timedelta
+from typing import Any
+
+from django.db.models import F, Q
+from django.db.models.functions import Now
+
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.backends.base import ClusterBackend
+from provisioning.backends.engine.figures import NodeFigures
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, ClusterReading, Region
+from tenants import audit
+from tenants.actor import Actor
+from tenants.db_time import database_now
+
+logger = logging.getLogger(__name__)
+
+INTERVAL = timedelta(minutes=1)
+# Every 20 s. Together with the reconciler's budget, an idle region must stay below two requests a second.
+NODES_PER_PASS = 12
+LOGS_KEPT = timedelta(hours=1)
+_BYTES_PER_MIB = 2**20
+
+
+def request_logs(*, actor: Actor, cluster: Cluster) -> None:
+    """Have the cluster's figures and logs read within seconds."""
+    ClusterReading.objects.update_or_create(cluster=cluster, defaults={"requested_at": Now()})
+    audit.record(actor, action="operator.cluster.logs_read", target=cluster)
+
+
+def has_requests() -> bool:
+    """Return whether an operator waits for logs."""
+    return ClusterReading.objects.exclude(requested_at=None).exists()
+
+
+def read_requested() -> None:
+    """Read the clusters for which an operator waits."""
+    for row in Cluster.objects.filter(reading__requested_at__isnull=False).select_related("region", "size"):
+        logs = [_read_log(row, node_id) for node_id in range(row.size.nodes)]
+        # The page shows the age of the figures.
+        with suppress(Temporary, Permanent):
+            _read_figures(row)
+        ClusterReading.objects.filter(cluster=row).update(logs=logs, logs_read_at=Now(), requested_at=None)
+
+
+def read_due() -> None:
+    """Read each region's running clusters whose figures are oldest, and discard what is out of date."""
+    ClusterReading.objects.filter(logs_read_at__lt=Now() - LOGS_KEPT).update(logs=[], logs_read_at=None)
+    stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING)
+    stopped.filter(logs_read_at=None, requested_at=None).delete()
+    is_due = Q(reading__read_at=None) | Q(reading__read_at__lt=Now() - INTERVAL) | Q(reading__read_at__gt=Now())
+    due = Cluster.objects.managed().filter(is_due, lifecycle=Lifecycle.RUNNING, was_healthy=True)
+    oldest = due.select_related("region", "size").order_by(F("reading__read_at").asc(nulls_first=True))
+    for region in Region.objects.filter(unreachable_since=None):
+        _read_some(list(oldest.filter(region=region)[:NODES_PER_PASS]))
+
+
+def _read_some(rows: list[Cluster]) -> None:
+    left = NODES_PER_PASS
+    for row in rows:
+        try:
+            _read_figures(row)
+        except (Temporary, Permanent) as error:
+            logger.warning("reading the figures failed: %s", error.message, extra={"cluster_id": row.pk})
+            # It goes to the end of the queue, or it would keep the region's other clusters from being read.
+            _record(row, [])
+            return
+        if (left := left - row.size.nodes) <= 0:
+            return
+
+
+def _backend_of(row: Cluster) -> ClusterBackend:
+    return executor.backend_of(row.region_id, row.region.backend)
+
+
+def _read_log(row: Cluster, node_id: int) -> list[str]:
+    if row.region.unreachable_since is not None:
+        return ["The log could not be read. The region is unreachable."]
+    try:
+        return list(_backend_of(row).read_log(row.pk, node_id))
+    except (Temporary, Permanent) as error:
+        return [f"The log could not be read. {error.message}"]
+
+
+def _read_figures(row: Cluster) -> None:
+    _record(row, [_backend_of(row).read_figures(row.pk, node_id) for node_id in range(row.size.nodes)])
+
+
+def _record(row: Cluster, found: list[NodeFigures]) -> None:
+    now, last = database_now(), ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
+    before = dict(enumerate(last.nodes))
+    nodes = [asdict(node) | {"cpu_millis": _average_cpu(node, before.get(n, {}))} for n, node in enumerate(found)]
+    # Every node follows all partitions, so the records are those of one node.
+    old, new = (max((node["position"] or 0 for node in each), default=0) for each in (last.nodes, nodes))
+    seconds = max((now - (last.read_at or now)).total_seconds(), 1)
+    figures = {
+        "read_at": now,
+        "nodes": nodes,
+        "memory_mib": sum(node.memory_bytes or 0 for node in found) // _BYTES_PER_MIB,
+        "cpu_millis": sum(node["cpu_millis"] or 0 for node in nodes),
+        "records_per_minute": round(max(new - old, 0) * 60 / seconds) if old else 0,
+    }
+    ClusterReading.objects.update_or_create(cluster=row, defaults=figures)
+
+
+def _average_cpu(node: NodeFigures, before: dict[str, Any]) -> int | None:
+    """Return the thousandths of a core that a node has used since the reading before, or else since its start."""
+    if node.cpu_ms is None or not node.uptime_ms:
+        return None
+    used, elapsed = node.cpu_ms - (before.get("cpu_ms") or 0), node.uptime_ms - (before.get("uptime_ms") or 0)
+    if used < 0 or elapsed <= 0:
+        used, elapsed = node.cpu_ms, node.uptime_ms
+    return round(1000 * used / max(elapsed, 1000))

@@ -1,0 +1,178 @@
+"""Whatever calls for an operator has a tile, a filter, a metric and an alert rule."""
+
+from __future__ import annotations
+
+import ast
+import json
+import re
+from datetime import timedelta
+
+import pytest
+import yaml
+from django.db.models.functions import Now
+from prometheus_client.parser import text_string_to_metric_families
+
+from billing.models import NumberSeries, Payer, Plan
+from common.errors import Permanent
+from embedded.setup import CHECKOUT
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
+from provisioning.domain.enums import BackupState, OrphanState, PauseReason
+from provisioning.models import Cluster, Installation, KeptFigures, Region, Release
+from provisioning.monitoring import survey
+from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
+from tenants.models import MailKind, OutgoingMail
+from tests.operator_site.pages import make_orphan, page
+from tests.provisioning.conftest import cluster_request, make_clusters
+from tests.provisioning.helpers import create_healthy, reconcile_now
+from tests.provisioning.rows import make_backup
+
+pytestmark = pytest.mark.django_db
+
+FILES = CHECKOUT / "charts/flowplane/files"
+RULES = yaml.safe_load((FILES / "alerts.yaml").read_text())["groups"][0]["rules"]
+EARLIER = Now() - timedelta(hours=3)
+
+CALLS_FOR_OPERATOR = re.compile(r"\b(an operator (must|has to)|(until|when) an operator)\b", re.IGNORECASE)
+# The modules with such messages, and the concerns under which an operator finds them.
+MESSAGES = {
+    "billing/services/numbers.py": {"numbers"},
+    "provisioning/backends/engine/endpoint.py": {"unhealthy"},
+    "provisioning/backends/engine/node.py": {"unhealthy", "degraded", "backup_failed"},
+    "provisioning/backends/engine/store.py": {"cleanup", "removing"},
+    "provisioning/backends/engine/tls.py": {"authority"},
+    # Any other error of a backend is recorded in the cluster's conditions and in its operation.
+    "provisioning/backends/": {"stalled", "failing", "operations"},
+    "provisioning/conditions.py": {"archive"},
+    "provisioning/errors.py": {"held", "stalled"},
+    "provisioning/monitoring/": {"held"},
+    "provisioning/policy/": {"held", "stalled"},
+    "provisioning/reconciler/results.py": {"stalled"},
+    "provisioning/services/access.py": {"authority"},
+    # These answer one request to a view, of which nothing is stored.
+    "provisioning/workflows/calls.py": set(),
+}
+
+
+def update(row, **fields):
+    type(row).objects.filter(pk=row.pk).update(**fields)
+    return row
+
+
+def break_engines(person, region):
+    """Return clusters in which the reconciler has found one fault each, by concern."""
+    options = {"degraded": {"size": "resilient"}}
+    rows = {
+        name: create_healthy(person, cluster_request(name=name, **options.get(name, {})))
+        for name in ("unhealthy", "degraded", "restarting", "certificate", "failing", "archive")
+    }
+    for name in ("unhealthy", "degraded"):
+        region.clusters[rows[name].pk].blocked = {0: NodeStatus.LOG_UNAVAILABLE}
+        reconcile_now(rows[name])
+    for _ in range(RESTARTS_PER_HOUR):
+        assert not CONCERNS["restarting"].select(Cluster.objects.all())
+        region.kill(rows["restarting"].pk)
+        reconcile_now(rows["restarting"], 2)
+    for name, drift, times in (("certificate", CERTIFICATE_DRIFT, 1), ("failing", "a Service", FAILURES_IN_A_ROW)):
+        region.clusters[rows[name].pk].drift, region.faults["repair"] = drift, [Permanent("No.")] * times
+        reconcile_now(rows[name], times)
+    region.archive_failure = "The store is away."
+    reconcile_now(update(rows["archive"], archive_days=7), 4)
+    return rows
+
+
+def break_rows(person):
+    """Return a row for each other concern."""
+    fields = {
+        "cleanup": {"cleanup_error": "Refused.", "lifecycle": "deleted", "deleted_at": Now()},
+        "stalled": {"conditions": [{"type": "Stalled", "status": "True", "reason": "DataMissing"}]},
+        "overdue": {"due_at": EARLIER},
+        "held": {"pause_reason": PauseReason.STALE_DATABASE},
+        "backup": {"backup_every_hours": 1, "created_at": EARLIER},
+        "behind": {"channel": "next"},
+        "former": {"release": Release.objects.create(version="8.5.8")},
+    }
+    other, *clusters = make_clusters(person.organization, len(fields) + 1)
+    rows = {name: update(row, **fields[name]) for name, row in zip(fields, clusters, strict=True)}
+    rows["operations"] = rows["upgrade_failed"] = other.operations.create(
+        organization=person.organization, kind="upgrade", state="failed", spec_generation=1, finished_at=Now()
+    )
+    rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
+    states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
+    rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}
+    region = update(other.region, unreachable_since=Now(), total_memory_gib=1)
+    rows |= dict.fromkeys(("unreachable", "unwatched", "full"), region)
+    installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())
+    rows |= dict.fromkeys(("stale", "own_backup", "authority"), installation)
+    rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
+    rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
+    rows["numbers"] = NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})[0]
+    return rows
+
+
+def scrape(client):
+    families = text_string_to_metric_families(client.get("/metrics").text)
+    return [sample for family in families for sample in family.samples]
+
+
+@pytest.mark.product
+def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path):
+    Plan.objects.update(max_clusters=20)
+    Region.objects.exclude(pk="pretend").delete()
+    rows = break_engines(alice, region) | break_rows(alice)
+    settings.CA_CERT_FILE = tmp_path / "lost.pem"
+    survey.keep_survey()
+
+    tiles = {
+        name: (url, count)
+        for url, name, count in re.findall(r'"([^"]+concern=(\w+))"><strong>(\d+)', page(site, "index"))
+    }
+    samples = scrape(site)
+    gauges = {(it.labels["concern"], it.labels["region"]): it.value for it in samples if "concern" in it.labels}
+    assert rows.keys() == CONCERNS.keys(), "give each concern a row here"
+    for name, row in rows.items():
+        url, count = tiles[name]
+        assert (count, gauges[name, "pretend" if CONCERNS[name].region_path else ""]) == ("1", 1), name
+        assert list(site.get(url).context["cl"].result_list) == [row], name
+    panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
+    queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])
+    assert set(re.findall(r"flowplane_\w+", queries)) <= {sample.name for sample in samples}
+
+
+def test_each_concern_has_an_alert_rule_and_each_rule_a_concern():
+    rules = [rule for rule in RULES if not rule["expr"].startswith("absent(")]
+    assert {rule["annotations"]["concern"] for rule in rules} == CONCERNS.keys()
+    for rule in rules:
+        assert set(re.findall(r'concern="(\w+)"', rule["expr"])) <= {rule["annotations"]["concern"]}
+
+
+def test_each_message_that_calls_for_an_operator_has_a_concern():
+    assert set().union(*MESSAGES.values()) <= CONCERNS.keys()
+    unknown = []
+    for path in (*CHECKOUT.glob("provisioning/**/*.py"), *CHECKOUT.glob("billing/**/*.py")):
+        name, source = str(path.relative_to(CHECKOUT)), path.read_text()
+        if "operator" in source and not name.startswith(tuple(MESSAGES)):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+            unknown += [f"{name}: {text}" for text in texts if CALLS_FOR_OPERATOR.search(text)]
+    assert unknown == []
+
+
+@pytest.mark.parametrize("age", [survey.MAX_AGE, -survey.MAX_AGE], ids=["clock process down", "time gone back"])
+def test_an_outdated_survey_is_not_used(acorn, region, age):
+    make_clusters(acorn, 2)
+    survey.keep_survey()
+    Cluster.objects.update(was_healthy=True)
+    assert survey.load_survey().count("unhealthy") == 0
+
+    KeptFigures.objects.update(computed_at=Now() - age)
+    assert survey.load_survey().count("unhealthy") == 2
+
+
+def test_a_filter_lists_more_rows_than_the_survey_names(acorn, region, monkeypatch):
+    monkeypatch.setattr(survey, "MAX_KEYS", 1)
+    make_clusters(acorn, 2)
+    Cluster.objects.update(was_healthy=True)
+    survey.keep_survey()
+    assert survey.select_concerned("unhealthy", Cluster.objects.all()).count() == 2

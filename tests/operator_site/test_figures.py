@@ -1,0 +1,102 @@
+"""The nodes' figures and logs, the regions' capacity, and the pages that show them."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+from django.db import ProgrammingError, transaction
+from django.db.models.functions import Now
+from django.urls import reverse
+
+from common.errors import Permanent, Temporary
+from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.models import Cluster, ClusterReading, KeptFigures, Region, RegionDay
+from provisioning.monitoring import readings
+from provisioning.monitoring.survey import keep_survey
+from tenants.admin.display import page_of
+from tenants.db_time import database_now
+from tenants.models import AuditEvent
+from tests.conftest import web_role
+from tests.operator_site.pages import page
+from tests.provisioning.conftest import cluster_request, make_clusters
+from tests.provisioning.helpers import create_healthy
+
+pytestmark = pytest.mark.django_db
+
+
+def report(region, cluster, **figures):
+    region.clusters[cluster.pk].nodes[0].figures = NodeFigures(NodeStatus.SERVING, **figures)
+    ClusterReading.objects.filter(cluster=cluster).update(read_at=Now() - timedelta(hours=1))
+    readings.read_due()
+    return ClusterReading.objects.get(cluster=cluster)
+
+
+def test_the_busiest_cluster_has_used_most_cpu_since_the_reading_before(site, alice, region):
+    calm, busy = (create_healthy(alice, cluster_request(name=name)) for name in ("calm", "busy"))
+    report(region, calm, cpu_ms=90_000, uptime_ms=100_000)
+    report(region, calm, cpu_ms=90_600, uptime_ms=160_000)
+    report(region, busy, cpu_ms=1_000, uptime_ms=100_000, position=1)
+    reading = report(region, busy, cpu_ms=31_000, uptime_ms=160_000, position=601, memory_bytes=123 << 20)
+
+    assert reading.records_per_minute == 10
+    listed = site.get(reverse("admin:busiest")).context["busiest"]
+    assert [(row.cluster, used) for row, used, _ in listed] == [(busy, "0.50 cores"), (calm, "0.01 cores")]
+    assert ">123 MiB<" in site.get(page_of(busy)).text
+    assert report(region, busy, cpu_ms=400, uptime_ms=2_000).cpu_millis == 200, "it has restarted"
+
+    Cluster.objects.update(lifecycle="suspended")
+    readings.read_due()
+    assert not ClusterReading.objects.exists()
+
+
+def test_a_pass_asks_few_nodes_and_a_failing_cluster_blocks_no_other(acorn, region, monkeypatch):
+    monkeypatch.setattr(readings, "NODES_PER_PASS", 2)
+    make_clusters(acorn, 4)
+    Cluster.objects.update(was_healthy=True)
+    region.faults["read_figures"] = [Temporary("Not now.")]
+    for count in (1, 3, 4):
+        readings.read_due()
+        assert ClusterReading.objects.count() == count
+
+
+def test_logs_are_read_on_request_and_discarded_later(site, alice, region):
+    cluster = create_healthy(alice, cluster_request(size="resilient"))
+    region.faults["read_log"] = [Permanent("No <permission>.")]
+    assert (
+        "Waiting for the clock"
+        in site.post(reverse("admin:provisioning_cluster_logs", args=[cluster.pk]), follow=True).text
+    )
+    assert AuditEvent.objects.filter(action="operator.cluster.logs_read", organization=alice.organization).exists()
+
+    readings.read_requested()
+    readings.read_due()
+    text = site.get(page_of(cluster)).text
+    assert "could not be read. No &lt;permission&gt;." in text
+    assert "node_seen node=2" in text
+    assert not readings.has_requests()
+
+    ClusterReading.objects.update(logs_read_at=Now() - readings.LOGS_KEPT)
+    readings.read_due()
+    assert ClusterReading.objects.get().logs == []
+
+
+def test_a_region_shows_its_capacity_and_when_it_is_full(site, alice, region):
+    cluster = create_healthy(alice, cluster_request())
+    Region.objects.filter(pk="pretend").update(total_memory_gib=2)
+    for days, mib in ((90, 0), (2, 384), (1, 512)):
+        RegionDay.objects.create(region_id="pretend", day=database_now().date() - timedelta(days), memory_mib=mib)
+    for used_mib in (400, 205):
+        report(region, cluster, memory_bytes=used_mib << 20)
+        keep_survey()
+
+    assert [day.used_memory_mib for day in RegionDay.objects.filter(region="pretend").order_by("day")] == [0, 0, 400]
+    for text in (page(site, "provisioning_region_changelist"), page(site, "provisioning_region_change", "pretend")):
+        assert all(part in text for part in ("2.0 GiB", "0.6 GiB", "0.2 GiB", "0.20 cores", "Full in about 11 days"))
+
+
+@pytest.mark.parametrize("model", [ClusterReading, KeptFigures, RegionDay])
+def test_a_customers_request_cannot_read_the_figures(model):
+    with web_role(), pytest.raises(ProgrammingError, match="permission denied"), transaction.atomic():
+        model.objects.exists()
