@@ -173,6 +173,7 @@ def render_size(helm: str, entry: SizeEntry) -> list[Object]:
             entry.memory_mib,
             entry.heap_mib,
             entry.disk_mib,
+            entry.cpu_millis,
         ),
         audience="",
         host_name="",
