@@ -8,7 +8,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
-from provisioning.domain.operator_notes import word_error
+from provisioning.domain.operator_notes import with_note, without_notes, word_error
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import ObservedCluster, ReleaseState
 from provisioning.errors import (
@@ -125,6 +125,12 @@ def _failed_resize(
     lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(observed and observed.damage)
     data = "" if lacks_data else ", with its data"
     cause = word_error(error.code, error.message)
+    if isinstance(error, ResizeFailed) and inputs.row.is_converting and not inputs.row.is_gaining_replicas:
+        # The node's exit would only blame a setting.
+        cause = with_note(
+            "The engine did not serve on one node again. It refuses that once its nodes have joined.",
+            without_notes(cause),
+        )
     return ReconcileResult(
         observed,
         action,

@@ -98,6 +98,7 @@ def test_a_cancelled_conversion_goes_back_unless_the_replicas_have_served(
 
     assert settle(cluster, region) == result
     assert "retire" not in region.verbs()
+    assert ("have joined" in latest_operation(cluster, alice).error_message) == (result[0] == "resilient")
 
 
 def test_a_conversion_that_fails_goes_back_before_its_nodes_are_retired(alice, region, cluster, target):
@@ -144,6 +145,12 @@ def test_an_older_database_does_not_stop_the_replicas(region, cluster, target):
     services.resize_cluster(**target, size="resilient")
 
     assert (settle(cluster, region), region.verbs()) == (("resilient", 3, 3, 1), [])
+
+
+def test_replicas_need_at_least_the_single_nodes_disk(region, cluster, target):
+    services.resize_cluster(**target, size="single-large")
+    settle(cluster, region)
+    assert "at least 20,480 MiB" in expect_error(services.resize_cluster, **target, size="resilient").message
 
 
 def test_each_refusal_says_what_to_do(alice, region):
