@@ -25,8 +25,12 @@ rules:
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
-    resources: [pods, persistentvolumeclaims]
+    resources: [pods]
     verbs: [list, watch, delete]
+  # A patch expands a volume.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [list, watch, patch, delete]
   # For the engine's management interface, which no network policy exposes.
   - apiGroups: [""]
     resources: [pods/proxy]

@@ -7,6 +7,7 @@ clusterSecret.existingSecret: ""
 clusterSecret.value: ""
 dataEpoch: null
 digest: null
+fromSingleNode: null
 managedBy: flowplane
 namespace.create: false
 quota.inUse: null
@@ -17,6 +18,7 @@ restoreFrom: null
 sealingKeys.existingSecret: ""
 sealingKeys.value: ""
 size.brokers: 1
+size.messagePartitions: 0
 size.partitions: 1
 size.replicationFactor: 1
 tls.certificate: null

@@ -33,14 +33,16 @@ image:
 size:
   # Nodes, each a pod with a volume. Exactly 1 without replication, otherwise at least replicationFactor.
   brokers: 1
-  # 1 to 32 partitions, and 1, 3 or 5 copies of the log. Both are fixed at the first start; above 1 they need release 1.1.
+  # 1 to 32 partitions, and 1, 3 or 5 copies of the log. Above 1 they need release 1.1. README.md says how they grow.
   partitions: 1
   replicationFactor: 1
+  # The partitions of the first start, once `partitions` was raised. It never changes. Needs release 1.7.
+  messagePartitions: 0
   # A pod's memory, as request and limit. The node may use (memoryMiB - 128) / 2; log server, view and snapshots need
   # the rest. Releases before 1.4.0 have no view, and may use 32 MiB more.
   memoryMiB: 640
-  # Disk space for data. The volume is 2 x diskMiB + 512, to fit rollback data and a reserve. It cannot be changed
-  # later, because a StatefulSet's claim templates are immutable. The view's history may take a quarter of diskMiB.
+  # Disk space for data. The volume is 2 x diskMiB + 512, to fit rollback data and a reserve. README.md says how
+  # it grows. The view's history may take a quarter of diskMiB.
   diskMiB: 1024
   # CPU request in millicores.
   cpuMillis: 200
@@ -68,6 +70,8 @@ dataEpoch: "0"
 restoreFrom: ""
 # Set this once the engine has served. An empty volume is then an error, instead of a fresh start or another restore.
 requireData: false
+# With replication and requireData: engine-0 turns a single node's data into the cluster's. Needs release 1.7.
+fromSingleNode: false
 # Any text. Changing it restarts the pods according to updateStrategy. New backupStore keys need such a restart.
 digest: ""
 

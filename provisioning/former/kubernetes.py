@@ -93,7 +93,11 @@ class KubernetesFormerEngines:
                 continue
             # Foreground deletion keeps an owner until its pods are gone, so no pod can appear after an empty list.
             self.api.delete(
-                kind, metadata["namespace"], metadata["name"], uid=metadata["uid"], foreground=kind is not CLAIM
+                kind,
+                metadata["namespace"],
+                metadata["name"],
+                uid=metadata["uid"],
+                propagation="Background" if kind is CLAIM else "Foreground",
             )
 
 

@@ -48,7 +48,7 @@ USED_PERMISSIONS = {
     "configmaps": {"get", "list", "create", "patch", "delete"},
     "secrets": {"get", "list", "create", "patch", "delete"},
     "statefulsets": {"get", "list", "create", "patch", "delete"},
-    "persistentvolumeclaims": {"list", "delete"},
+    "persistentvolumeclaims": {"list", "patch", "delete"},
     "pods": {"list", "delete"},
     "pods/proxy": {"get", "create"},
     "events": {"list"},

@@ -136,7 +136,7 @@ def test_upgrades_keep_the_generated_secret_the_layout_and_one_timeline(installa
     secret = namespace.get("secret/cluster-secret")["data"]
     assert eventually(lambda: namespace.get("statefulset/engine")["status"].get("readyReplicas") == 3)
 
-    with pytest.raises(KubectlError, match="created with partitions=3,replicationFactor=3"):
+    with pytest.raises(KubectlError, match=r"more need size.messagePartitions=3"):
         installation.apply(size={"partitions": 4})
     with pytest.raises(KubectlError, match="dataEpoch: all nodes must stop"):
         installation.apply(**restore)
@@ -147,9 +147,32 @@ def test_upgrades_keep_the_generated_secret_the_layout_and_one_timeline(installa
     assert namespace.get("secret/cluster-secret")["data"] == secret
 
 
-def test_a_single_node_cannot_become_replicated(installation: Installation) -> None:
-    """The two new pods would form a majority with an empty log, behind the same address."""
-    installation.apply(size=dict.fromkeys(THREE_NODES, 1), replicas=0)
+def test_a_single_node_grows_only_by_the_documented_steps(installation: Installation) -> None:
+    """Without them, the two new pods would form a majority with an empty log, behind the same address."""
+    namespace, single = installation.namespace, dict.fromkeys(THREE_NODES, 1)
+    converted = {"size": {"messagePartitions": 1}, "requireData": True, "fromSingleNode": True, "replicas": 0}
+    installation.apply(size=single)
+    assert eventually(lambda: namespace.get("statefulset/engine")["status"]["replicas"])
+    for mistake, advice in (
+        ({"fromSingleNode": False}, "gets more with fromSingleNode"),
+        ({"requireData": False}, "and requireData"),
+        ({"release": {"version": "1.6.0"}}, "Upgrade first"),
+        ({}, "all nodes must stop"),
+    ):
+        with pytest.raises(KubectlError, match=advice):
+            installation.apply(**converted | mistake)
+    installation.apply(size=single, replicas=0)
+    assert eventually(lambda: not namespace.get("statefulset/engine")["status"]["replicas"])
 
-    with pytest.raises(KubectlError, match="created with partitions=1,replicationFactor=1"):
-        installation.apply()
+    installation.apply(**converted)
+    installation.apply(size=single, replicas=0)
+    installation.apply(**converted)
+    larger = merged(converted, {"size": {"partitions": 6, "diskMiB": 2048}})
+    with pytest.raises(KubectlError, match="under Growing"):
+        installation.apply(**larger)
+    namespace.kubectl("delete", "statefulset/engine", "--cascade=orphan")
+    installation.apply(**larger)
+
+    env = variables(container_of([namespace.get("statefulset/engine")]))
+    names = "PARTITIONS", "MESSAGE_PARTITIONS", "FROM_SINGLE_NODE"
+    assert [env[name] for name in names] == ["6", "1", "yes"]

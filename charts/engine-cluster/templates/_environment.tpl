@@ -19,6 +19,8 @@
 {{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
 {{- with int .Values.archiveIntervalSeconds }}{{ $_ := set $settings "ARCHIVE_INTERVAL" . }}{{ end -}}
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
+{{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
+{{- if .Values.fromSingleNode }}{{ $_ := set $settings "FROM_SINGLE_NODE" "yes" }}{{ end -}}
 {{- if include "engine-cluster.isReplicated" . -}}
 {{- $_ := set $settings "LOG_SERVERS" (include "engine-cluster.logAddresses" (dict "root" . "port" 4222)) -}}
 {{- $_ := set $settings "LOG_ROUTES" (include "engine-cluster.logAddresses" (dict "root" . "port" 6222)) -}}

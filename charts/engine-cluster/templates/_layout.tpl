@@ -3,10 +3,16 @@
 {{- if gt (int .Values.size.replicationFactor) 1 }}true{{ end -}}
 {{- end }}
 
-{{/* What is fixed when the data is created. Empty for one node with one partition. */}}
+{{/* The first number of partitions if there are more now, otherwise empty. */}}
+{{- define "engine-cluster.messagePartitions" -}}
+{{- with int .Values.size.messagePartitions }}{{ if ne . (int $.Values.size.partitions) }}{{ . }}{{ end }}{{ end -}}
+{{- end }}
+
+{{/* What an upgrade is checked against. Empty for one node with one partition. */}}
 {{- define "engine-cluster.layout" -}}
 {{- if or (include "engine-cluster.isReplicated" .) (gt (int .Values.size.partitions) 1) -}}
 partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.size.replicationFactor }}
+{{- with include "engine-cluster.messagePartitions" . }},messagePartitions={{ . }}{{ end -}}
 {{- end -}}
 {{- end }}
 
@@ -86,6 +92,17 @@ partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.si
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- if gt (int .Values.size.messagePartitions) (int .Values.size.partitions) -}}
+{{- fail "size.messagePartitions: must be at most size.partitions." -}}
+{{- end -}}
+{{- if and .Values.fromSingleNode (not (and .Values.requireData (gt $copies 1))) -}}
+{{- fail "fromSingleNode: needs replication, and requireData, so that the new nodes do not start an empty log." -}}
+{{- end -}}
+{{- if or .Values.fromSingleNode (include "engine-cluster.messagePartitions" .) -}}
+{{- if regexMatch "^1\\.[0-6]\\." .Values.release.version -}}
+{{- fail "release.version: fromSingleNode and size.messagePartitions need 1.7.0 or later. Upgrade first." -}}
+{{- end -}}
+{{- end -}}
 {{- with (.Values.clusterSecret).value -}}
 {{- /* Not in the schema, whose error would repeat the secret. */ -}}
 {{- if lt (len .) 32 }}{{ fail "clusterSecret.value: must have at least 32 characters." }}{{ end -}}
@@ -95,9 +112,25 @@ partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.si
 {{/* Rejects upgrades after which clients could reach two different engines. `lookup` finds nothing under `helm template`. */}}
 {{- define "engine-cluster.protectLayout" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "engine" -}}
-{{- $layout := dig "metadata" "annotations" "flowplane.dev/layout" "" . -}}
-{{- if ne $layout (include "engine-cluster.layout" $) -}}
-{{- fail (printf "size: this cluster was created with %s, which cannot be changed. Nothing was changed. Restore a backup into a new cluster with the same number of partitions." ($layout | default "partitions=1,replicationFactor=1")) -}}
+{{- $layout := dig "metadata" "annotations" "flowplane.dev/layout" "partitions=1,replicationFactor=1" . -}}
+{{- $live := $layout | replace "=" ": " | replace "," "\n" | fromYaml -}}
+{{- $first := int ($live.messagePartitions | default $live.partitions) -}}
+{{- if ne $first (int ($.Values.size.messagePartitions | default $.Values.size.partitions)) -}}
+{{- fail (printf "size: this cluster was created with partitions=%d. Nothing was changed. It cannot have fewer, and more need size.messagePartitions=%d." $first $first) -}}
+{{- end -}}
+{{- if ne (int $live.replicationFactor) (int $.Values.size.replicationFactor) -}}
+{{- $converts := and (eq (int $live.replicationFactor) 1) $.Values.fromSingleNode -}}
+{{- /* Only the engine knows whether it is too late for that, and then it changes nothing. */ -}}
+{{- $goesBack := and (not (include "engine-cluster.isReplicated" $)) (contains "FLOWPLANE_ENGINE_FROM_SINGLE_NODE" (toJson .spec.template.spec)) -}}
+{{- if not (or $converts $goesBack) -}}
+{{- fail (printf "size.replicationFactor: this cluster has %d. Nothing was changed. A single node gets more with fromSingleNode; otherwise restore a backup into a new cluster." (int $live.replicationFactor)) -}}
+{{- end -}}
+{{- if dig "status" "replicas" 0 . -}}
+{{- fail "size.replicationFactor: all nodes must stop before it changes. Nothing was changed. Set replicas=0 first, and wait until the pods are gone." -}}
+{{- end -}}
+{{- end -}}
+{{- if ne (first .spec.volumeClaimTemplates).spec.resources.requests.storage (include "shared.mebibytes" (include "engine-cluster.volumeMebibytes" $)) -}}
+{{- fail "size.diskMiB: a StatefulSet's claim templates are immutable. Nothing was changed. The chart's README.md has the steps, under Growing." -}}
 {{- end -}}
 {{- $timeline := dig "spec" "template" "metadata" "annotations" "flowplane.dev/data-epoch" "0" . -}}
 {{- if and (include "engine-cluster.isReplicated" $) (ne $timeline $.Values.dataEpoch) (dig "status" "replicas" 0 .) -}}

@@ -58,7 +58,7 @@ spec:
               containerPort: 6222
               protocol: TCP
             {{- end }}
-          # No liveness probe: a node does not respond while it downloads a backup, and a restart would repeat that.
+          # No liveness probe: a node does not respond while it restores or converts its data, and a restart would repeat that.
           readinessProbe:
             httpGet:
               path: /readyz

@@ -22,8 +22,12 @@ rules:
     resources: [resourcequotas, limitranges]
     verbs: [list, create, patch, update, delete]
   - apiGroups: [""]
-    resources: [pods, persistentvolumeclaims]
+    resources: [pods]
     verbs: [list, delete]
+  # A patch expands a volume.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [list, patch, delete]
   # The engine's management interface, which no network policy opens: GET and POST.
   - apiGroups: [""]
     resources: [pods/proxy]

@@ -1,5 +1,6 @@
 """A single node becomes node 0 of a cluster with all that it has acknowledged, and goes back while that is safe."""
 
+import json
 import shutil
 import signal
 from contextlib import ExitStack
@@ -209,7 +210,8 @@ def test_a_restored_node_is_converted_and_its_backups_and_erasures_still_count(c
     cluster.start(2, 1, 0)
     assert cluster.wait_for_jobs("pay", [first, second]).keys() == {first, second}
     cluster.wait_until(lambda: {it["archive"]["chain"] for it in prefix.points()} - chains)
-    cluster.wait_until(lambda: client.ask("erasures")["items"][0]["state"] == "clean")
+    # Its report would also wait for the log servers' own compaction.
+    cluster.wait_until(lambda: json.loads((node.folder / "erasures.json").read_bytes())[0]["clean_at"])
     cluster.stop_all()
 
     cluster.options = *GROWN, *prefix.restoring(1, timeline=2), *common

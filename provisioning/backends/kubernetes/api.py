@@ -161,21 +161,20 @@ class Api:
         return self._request_json(ApiRequest("PUT", path, subject, {"fieldManager": MANAGER}, obj))
 
     def delete(
-        self, kind: Kind, namespace: str, name: str, *, uid: str, version: str = "", foreground: bool = False
+        self, kind: Kind, namespace: str, name: str, *, uid: str, version: str = "", propagation: str = "Background"
     ) -> None:
         """Start deleting the object with this UID. Succeed if it is already gone or has been replaced.
 
         Args:
             version: delete only this version. Use it if the decision depends on metadata, such as ownership labels.
-            foreground: keep the object until its dependents are gone.
+            propagation: "Foreground" keeps the object until its dependents are gone, and "Orphan" keeps those.
 
         Raises:
             ObjectChanged: the object no longer has `version`.
         """
-        policy = "Foreground" if foreground else "Background"
         type_meta = {"kind": "DeleteOptions", "apiVersion": "v1"}
         preconditions = {"uid": uid, **({"resourceVersion": version} if version else {})}
-        body = {**type_meta, "preconditions": preconditions, "propagationPolicy": policy}
+        body = {**type_meta, "preconditions": preconditions, "propagationPolicy": propagation}
         try:
             self._request_json(ApiRequest("DELETE", kind.path(namespace, name), f"{kind.name} {name}", {}, body))
         except ObjectMissing:

@@ -210,7 +210,7 @@ def _finalize_stateful_set(rendered: Object, workload: Workload, starts: int) ->
     finalized = _with_metadata(rendered, **metadata)
     if workload.stateful_set is None:
         return finalized
-    # A StatefulSet's claim templates are immutable, so a new disk size only applies to new clusters.
+    # A StatefulSet's claim templates are immutable. `volumes` replaces it for a larger disk.
     live = workload.stateful_set["spec"].get("volumeClaimTemplates")
     return {
         **finalized,

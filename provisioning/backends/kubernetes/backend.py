@@ -60,6 +60,7 @@ from provisioning.backends.kubernetes.preflight import check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.throttle import Throttle
+from provisioning.backends.kubernetes.volumes import VolumeGrowth
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
 from provisioning.domain import layouts
@@ -149,14 +150,17 @@ class KubernetesBackend:
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
         pod = next((pod for node_id, pod in workload.pods.items() if node_id in node_ids and pod.is_ready), None)
-        if pod is None:
-            return ""
         rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
-        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered})
-        if not replacement.needs_placeholder:
-            return ""
-        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: "true"})
-        return reservation.reserve(self._api, fenced, replacement) if fenced else ""
+        added = max(0, desired.size.nodes - workload.replicas) if workload.grows_to(desired) else 0
+        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered}, added) if pod else None
+        if replacement and replacement.needs_placeholder:
+            fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: "true"})
+            if fenced and (waits_for := reservation.reserve(self._api, fenced, replacement)):
+                return waits_for
+        # Last, because it cannot be undone.
+        if (volumes := VolumeGrowth(self._api, desired, workload, rendered)).small_claims:
+            volumes.expand(self._acquire(desired, fencing_token))
+        return ""
 
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
@@ -181,6 +185,8 @@ class KubernetesBackend:
             self._apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
             return
         workload = read_workload(self._api, desired.cluster_id)
+        if any(pod.copies != desired.size.replication_factor for pod in workload.live_pods.values()):
+            raise Temporary("A single node cannot run beside others. The nodes start once the old ones have stopped.")
         is_start = not workload.replicas
         replicas = max(workload.replicas_to_keep(desired), needed)
         starts = max(workload.starts + is_start, 1)
@@ -387,6 +393,8 @@ class KubernetesBackend:
             secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self._api, fenced, workload))
         rendered = self._charts.render(workload.render_input(desired, replicas), secrets)
         copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
+        volumes = VolumeGrowth(self._api, desired, workload, rendered)
+        is_expanded = volumes.expand(fenced)
         copies.delete_retyped(self._api, desired.cluster_id, copied)
         finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
         if RESERVED in fenced.annotations:
@@ -395,6 +403,10 @@ class KubernetesBackend:
             others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
             apply.apply_objects(self._api, fenced, others)
             raise lost_secret_error()
+        if is_expanded:
+            finalized = tuple(
+                volumes.renew_template(fenced, obj) if obj["kind"] == STATEFUL_SET.name else obj for obj in finalized
+            )
         apply.apply_objects(self._api, fenced, finalized)
         return finalized
 

@@ -39,6 +39,7 @@ from provisioning.backends.kubernetes.kinds import (
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.values import value_at
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 
 HELM_SECONDS = 20.0
@@ -156,6 +157,12 @@ class Charts:
             # Only the reconciler may restart an engine: the template also changes while it serves.
             "updateStrategy": "OnDelete",
         }
+        if desired.message_partitions:
+            fixed["size"]["messagePartitions"] = desired.message_partitions
+        # It affects only a first node that still has a single node's data.
+        is_replicated = desired.size.replication_factor > 1
+        if inputs.requires_data and is_replicated and supports(desired.release.version, Feature.GROWTH):
+            fixed["fromSingleNode"] = True
         if derive_sealing_keys(desired, self._settings.store):
             fixed["sealingKeys"] = {"value": SEALING_KEYS}
         return _merge(values, _merge(self._settings.values, fixed))

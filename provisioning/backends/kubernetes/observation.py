@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
@@ -14,7 +14,13 @@ from provisioning.backends.engine.cluster import (
     least_advanced,
     with_view_warning,
 )
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
+from provisioning.backends.engine.node import (
+    DAMAGE_MESSAGE,
+    DAMAGED_EXIT,
+    NodeReport,
+    NodeStatus,
+    explain_failed_restore,
+)
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import RESERVED
 from provisioning.backends.kubernetes.node_states import NodeState
@@ -90,14 +96,15 @@ class Observation:
         pods = self._workload.pods
         (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
         exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
-        healthy_partitions = max(map(self._count_healthy_partitions, self._pods), default=0)
+        reports, partitions = list(self._list_reports_for_clients()), self._desired.size.partitions
         return replace(
             absent,
             exists=True,
             nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
             drift=self._objects.drift,
-            available=healthy_partitions == self._desired.size.partitions,
-            healthy_partitions=healthy_partitions,
+            available=any(report.has_all_leaders(partitions) for report in reports),
+            healthy_partitions=min(max((report.healthy_partitions for report in reports), default=0), partitions),
+            open_partitions=max((report.open_partitions for report in reports), default=0),
             data=data,
             data_detail=data_detail,
             backup=backup,
@@ -179,19 +186,22 @@ class Observation:
     def _is_healthy(self, node_id: int) -> bool:
         return self._pods[node_id].is_ready and self._status(node_id) is NodeStatus.SERVING
 
-    def _count_healthy_partitions(self, node_id: int) -> int:
-        """Return how many partitions accept commands through this node. Clients reach only ready pods."""
-        report, partitions = self._state(node_id).report, self._desired.size.partitions
-        if report.status is NodeStatus.NO_RESPONSE:
-            return partitions if self._is_healthy(node_id) else 0
-        is_counted = self._pods[node_id].is_ready if self._is_replicated else self._is_healthy(node_id)
-        return min(report.healthy_partitions, partitions) if is_counted else 0
+    def _list_reports_for_clients(self) -> Iterator[NodeReport]:
+        """Yield the report of each node that takes commands. Clients reach only ready pods."""
+        for node_id, pod in self._pods.items():
+            report = self._state(node_id).report
+            if report.status is NodeStatus.NO_RESPONSE:
+                if self._is_healthy(node_id):
+                    yield replace(report, healthy_partitions=self._desired.size.partitions)
+            elif pod.is_ready if self._is_replicated else self._is_healthy(node_id):
+                yield report
 
     def _observe_node(self, node_id: int) -> ObservedNode:
         pod = self._pods.get(node_id)
         started = pod or self._workload.template
         has_desired_data = not started.raw or started.has_data(self._desired.data)
         node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
+        node = replace(node, is_single=bool(started.raw) and started.copies == 1)
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
         return replace(

@@ -61,11 +61,17 @@ class Pod:
     @property
     def requires_data(self) -> bool:
         """Whether its node refuses an empty volume."""
-        return any(
-            variable["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA"
-            for container in self._containers
-            for variable in container.get("env", ())
-        )
+        return self._setting("REQUIRE_DATA") is not None
+
+    @property
+    def partitions(self) -> int:
+        text = self._setting("PARTITIONS") or ""
+        return int(text) if text.isdecimal() else 1
+
+    @property
+    def copies(self) -> int:
+        """The replication factor that it is started with."""
+        return (self._setting("LOG_SERVERS") or "").count(",") + 1
 
     @property
     def requests(self) -> Mapping[str, str]:
@@ -191,6 +197,10 @@ class Pod:
     @property
     def _status(self) -> Mapping[str, Any]:
         return self.raw.get("status") or {}
+
+    def _setting(self, name: str) -> str | None:
+        variables = (variable for container in self._containers for variable in container.get("env", ()))
+        return next((it.get("value", "") for it in variables if it["name"] == f"FLOWPLANE_ENGINE_{name}"), None)
 
     def _condition(self, kind: str) -> Mapping[str, Any]:
         return next(

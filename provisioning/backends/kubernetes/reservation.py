@@ -2,7 +2,8 @@
 
 Only the scheduler knows whether a pod fits, and only a kubelet whether an image can be pulled. The first placeholder
 asks for the additional memory beside the node. If that does not fit, a second one asks for the whole size wherever the
-node's volume can go. Each has a StatefulSet, because Flowplane may not create pods.
+node's volume can go. Further ones stand for the nodes that come with more partitions or replicas. All have
+StatefulSets, because Flowplane may not create pods.
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ PULL_SECONDS = 90.0
 START_SECONDS = 600.0
 _COMPONENT = "reservation"
 _SELECTOR = f"{COMPONENT}={_COMPONENT}"
+_PLACEHOLDER = "flowplane.dev/placeholder"
 # Enough for the container runtime to start a process.
 _MIN_MEMORY_MIB = 16
 _POD_QUOTAS = ("pods", "requests.cpu", "requests.memory", "limits.memory")
@@ -50,10 +52,11 @@ _REFUSES_GROWTH = re.compile(r"requested: \S*(memory|(?<!limits\.)cpu)=|maximum 
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """A serving pod, and the cluster's desired objects by kind."""
+    """A serving pod, the cluster's desired objects by kind, and how many further nodes must find room."""
 
     current: Pod
     rendered: Mapping[str, Object]
+    added_nodes: int = 0
 
     @property
     def template(self) -> Pod:
@@ -68,7 +71,7 @@ class Replacement:
     @property
     def needs_placeholder(self) -> bool:
         """Whether it needs anything that the serving pod does not leave behind."""
-        return any(self.growth) or self.template.release != self.current.release
+        return any(self.growth) or bool(self.added_nodes) or self.template.release != self.current.release
 
     def name(self, *, is_beside: bool) -> str:
         """Return a placeholder's name, which no other change has."""
@@ -84,6 +87,11 @@ def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
         ReleaseUnavailable: the image cannot be pulled.
         ResizeFailed: a placeholder for a larger node got a machine, but did not start.
     """
+    waits_for = _reserve_own_room(api, fenced, replacement)
+    return waits_for or (_reserve_added_nodes(api, fenced, replacement) if replacement.added_nodes else "")
+
+
+def _reserve_own_room(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
     beside, elsewhere = names = replacement.name(is_beside=True), replacement.name(is_beside=False)
     sets = {name_in(found): found for found in api.find(STATEFUL_SET, fenced.namespace, selector=_SELECTOR).items}
     if beside not in sets:
@@ -105,6 +113,30 @@ def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
         events = api.find(EVENT, fenced.namespace, fields="type=Warning").items
         refusal = find_refusal(events, podless, own_quota=name_in(replacement.rendered[QUOTA.name]))
     return judge_scheduling(replacement, pods, seconds, refusal)
+
+
+def _reserve_added_nodes(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
+    name, count = f"{replacement.name(is_beside=False)}-added", replacement.added_nodes
+    spec = {**_pod_spec(replacement, is_beside=False), "volumes": []}
+    placeholders = api.get(STATEFUL_SET, fenced.namespace, name) or api.create(
+        STATEFUL_SET, fenced.namespace, _stateful_set(fenced, replacement, name, spec, count)
+    )
+    pods = [Pod(found) for found in api.find(POD, fenced.namespace, selector=f"{_PLACEHOLDER}={name}").items]
+    if sum(bool(pod.machine) for pod in pods) == count:
+        return ""
+    seconds, refusal = (api.now - parse_time(str(meta(placeholders)["creationTimestamp"]))).total_seconds(), ""
+    if len(pods) < count and seconds >= SCHEDULING_SECONDS:
+        events = api.find(EVENT, fenced.namespace, fields="type=Warning").items
+        refusal = find_refusal(events, placeholders, own_quota=name_in(replacement.rendered[QUOTA.name]))
+    if refusal and not _REFUSES_GROWTH.search(refusal):
+        return ""
+    if seconds < WAIT_SECONDS:
+        return "The engine keeps serving while the region finds room for the added nodes."
+    raise NoCapacity(
+        f"The region has no room for the added nodes, with {requested_by(replacement.template)[1]} MiB each.",
+        resource="quota" if refusal else "memory",
+        internal=refusal or " ".join(pod.explain_wait() for pod in pods),
+    )
 
 
 def find_refusal(events: Iterable[Object], placeholder: Object, *, own_quota: str) -> str:
@@ -172,7 +204,11 @@ def _lift_limits(api: Api, fenced: FencedNamespace, replacement: Replacement) ->
 
 def _placeholder(fenced: FencedNamespace, replacement: Replacement, *, is_beside: bool) -> Object:
     name = replacement.name(is_beside=is_beside)
-    own = {**labels_of(fenced.cluster_id, _COMPONENT), "flowplane.dev/placeholder": name}
+    return _stateful_set(fenced, replacement, name, _pod_spec(replacement, is_beside=is_beside), 1)
+
+
+def _stateful_set(fenced: FencedNamespace, replacement: Replacement, name: str, spec: Object, count: int) -> Object:
+    own = {**labels_of(fenced.cluster_id, _COMPONENT), _PLACEHOLDER: name}
     # A platform's admission rules may require the labels and annotations from the region's values.
     metadata = {**meta(replacement.template.raw), "labels": {**labels(replacement.template.raw), **own}}
     return {
@@ -181,8 +217,10 @@ def _placeholder(fenced: FencedNamespace, replacement: Replacement, *, is_beside
         "metadata": {**metadata, "name": name},
         "spec": {
             "serviceName": _COMPONENT,
+            "replicas": count,
+            "podManagementPolicy": "Parallel",
             "selector": {"matchLabels": own},
-            "template": {"metadata": metadata, "spec": _pod_spec(replacement, is_beside=is_beside)},
+            "template": {"metadata": metadata, "spec": spec},
         },
     }
 

@@ -47,6 +47,11 @@ class Workload:
         return Pod(self._spec.get("template") or {})
 
     @property
+    def template_mib(self) -> int:
+        """The size of the claim that the StatefulSet would create now."""
+        return max(map(size_mib, self._spec.get("volumeClaimTemplates") or ()), default=0)
+
+    @property
     def version(self) -> str:
         """The StatefulSet's resource version, or "" if it does not exist."""
         return str(meta(self.stateful_set or {}).get("resourceVersion", ""))
@@ -83,7 +88,13 @@ class Workload:
     @property
     def retained_mib(self) -> tuple[int, ...]:
         """The size of each claim that a former engine has left."""
-        return tuple(_size_mib(claim) for claim in self.claims if is_former_claim(claim))
+        return tuple(size_mib(claim) for claim in self.claims if is_former_claim(claim))
+
+    def grows_to(self, desired: DesiredCluster) -> bool:
+        """Return whether the desired size has more partitions or replicas than the pod template."""
+        size, template = desired.size, self.template
+        is_larger = size.partitions > template.partitions or size.replication_factor > template.copies
+        return bool(template.raw) and is_larger
 
     def replicas_to_keep(self, desired: DesiredCluster) -> int:
         """Return the number of pods that neither starts nor stops a node. The planner decides when to do either.
@@ -124,7 +135,7 @@ class Workload:
         return {
             "cpuMillis": max((cpu for cpu, _ in requests), default=0),
             "memoryMiB": max((memory for _, memory in requests), default=0),
-            "volumeMiB": max(map(_size_mib, self._spec.get("volumeClaimTemplates") or ()), default=0),
+            "volumeMiB": max([self.template_mib, *map(size_mib, self.node_claims.values())]),
         }
 
     @property
@@ -150,7 +161,8 @@ def requested_by(pod: Pod) -> tuple[int, int]:
     return _in_units(pod.requests.get("cpu", "0"), _MILLICORE), _in_units(pod.requests.get("memory", "0"), _MEBIBYTE)
 
 
-def _size_mib(claim: Object) -> int:
+def size_mib(claim: Object) -> int:
+    """Return the storage that a claim requests."""
     return _in_units(claim["spec"]["resources"]["requests"]["storage"], _MEBIBYTE)
 
 

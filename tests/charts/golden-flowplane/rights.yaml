@@ -45,9 +45,16 @@ rules:
   - ''
   resources:
   - pods
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - ''
+  resources:
   - persistentvolumeclaims
   verbs:
   - list
+  - patch
   - delete
 - apiGroups:
   - ''

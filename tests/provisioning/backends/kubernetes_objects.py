@@ -50,7 +50,12 @@ def pod(desired: DesiredCluster = DESIRED, age_seconds: float = 60, **status: An
         "flowplane.dev/restore-from": restore_from(desired.data),
     }
     metadata = {"name": "engine-0", "uid": "u", "labels": LABELS, "annotations": annotations}
-    return {"metadata": {**metadata, "creationTimestamp": stamp(age_seconds)}, "status": {"phase": "Running", **status}}
+    servers = {"name": "FLOWPLANE_ENGINE_LOG_SERVERS", "value": ",".join("a" * desired.size.replication_factor)}
+    return {
+        "metadata": {**metadata, "creationTimestamp": stamp(age_seconds)},
+        "spec": {"containers": [{"env": [servers]}]},
+        "status": {"phase": "Running", **status},
+    }
 
 
 def ready(desired: DesiredCluster = DESIRED, since: float = 60) -> dict[str, Any]:

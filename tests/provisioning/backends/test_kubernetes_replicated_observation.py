@@ -22,11 +22,12 @@ from tests.provisioning.backends.kubernetes_harness import REPLICATED
 DESIRED = replace(single.DESIRED, size=REPLICATED)
 SERVING = NodeState(NodeReport(NodeStatus.SERVING, healthy_partitions=3))
 READY = single.ready(DESIRED)
+CLAIM = {"resources": {"requests": {"storage": "1Gi"}}}
 Raw = dict[str, Any]
 
 
 def workload_of(*pods: Raw, replicas: int = 3, claims: int = 3) -> Workload:
-    named = tuple({"metadata": {"name": f"data-engine-{node_id}"}} for node_id in range(claims))
+    named = tuple({"metadata": {"name": f"data-engine-{node_id}"}, "spec": CLAIM} for node_id in range(claims))
     return Workload(single.workload(replicas), dict(enumerate(map(Pod, pods))), named)
 
 
@@ -45,6 +46,15 @@ def test_cluster_is_available_while_one_node_catches_up() -> None:
     assert (observed.available, observed.healthy_partitions) == (True, 3)
     assert [node.healthy for node in observed.nodes] == [True, False, True]
     assert observed.waits_for == f"Node 1: {NodeStatus.STARTING.message}"
+
+
+def test_a_growing_cluster_is_available_with_the_partitions_that_it_runs() -> None:
+    state = NodeState(replace(SERVING.report, partitions=3, open_partitions=3))
+    grown = replace(DESIRED, size=replace(REPLICATED, partitions=6))
+
+    observed = observation(workload_of(READY, READY, READY), state, state, state, desired=grown).report()
+
+    assert (observed.available, observed.open_partitions) == (True, 3)
 
 
 def test_one_node_reports_a_failing_archive_for_all() -> None:

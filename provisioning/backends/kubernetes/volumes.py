@@ -1,0 +1,103 @@
+"""Expand a cluster's volumes to its size. Only the API server's answer tells whether their storage class allows it."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Iterable
+
+from common.errors import Permanent, Temporary
+from provisioning.backends.kubernetes import apply
+from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
+from provisioning.backends.kubernetes.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
+from provisioning.backends.kubernetes.names import ENGINE
+from provisioning.backends.kubernetes.workload import Workload, size_mib
+from provisioning.domain.spec import DesiredCluster
+from provisioning.errors import NoCapacity, ResizeFailed
+
+logger = logging.getLogger(__name__)
+
+# Kubernetes' controllers act within moments. These pauses stay well within the lease.
+_PAUSES_SECONDS = (0.1, 0.2, 0.4, 0.8, 1.6)
+
+
+class VolumeGrowth:
+    """What a cluster's volumes lack, given its rendered objects. A volume never shrinks."""
+
+    def __init__(self, api: Api, desired: DesiredCluster, workload: Workload, rendered: Iterable[Object]) -> None:
+        self._api = api
+        self._desired = desired
+        self._workload = workload
+        self._rendered = {obj["kind"]: obj for obj in rendered}
+        self._mib = Workload(self._rendered[STATEFUL_SET.name]).template_mib
+        self.small_claims = [
+            claim
+            for node_id, claim in workload.node_claims.items()
+            if node_id in desired.node_ids and size_mib(claim) < self._mib and not meta(claim).get("deletionTimestamp")
+        ]
+
+    def expand(self, fenced: FencedNamespace) -> bool:
+        """Request the size for each claim, and return whether all have it. A driver may finish at the next mount.
+
+        Raises:
+            ResizeFailed: they cannot grow, and the size adds partitions or replicas, which cannot be undone. Any other
+                size runs on the volumes that there are.
+        """
+        try:
+            for claim in self.small_claims:
+                self._expand_claim(fenced, claim)
+        except (Permanent, NoCapacity) as error:
+            if f"quota: {name_in(self._rendered[QUOTA.name])}," in error.internal:
+                raise Temporary("Waiting for the quota of the larger volumes.", retry_after_seconds=2.0) from error
+            if self._workload.grows_to(self._desired):
+                raise ResizeFailed(
+                    f"The region cannot expand the volumes to {self._mib:,} MiB. An operator must allow that in their "
+                    "storage class, the quotas and Flowplane’s role.",
+                    internal=error.internal,
+                ) from error
+            logger.warning("volumes in %s were not expanded: %s", fenced.namespace, error.internal)
+            return False
+        return True
+
+    def renew_template(self, fenced: FencedNamespace, finalized: Object) -> Object:
+        """Return the StatefulSet to apply. Claim templates are immutable, so one with a small template is deleted.
+
+        Its pods keep running, and the next one adopts them.
+        """
+        live = self._workload.stateful_set
+        if live is None or self._workload.template_mib >= self._mib:
+            return finalized
+        require_held(self._api, fenced)
+        self._api.delete(STATEFUL_SET, fenced.namespace, ENGINE, uid=str(meta(live)["uid"]), propagation="Orphan")
+        for pause in _PAUSES_SECONDS:
+            time.sleep(pause)
+            if self._api.get(STATEFUL_SET, fenced.namespace, ENGINE) is None:
+                require_held(self._api, fenced)
+                spec = finalized["spec"]
+                claims = [{**it, "spec": {**it["spec"], **self._request}} for it in spec["volumeClaimTemplates"]]
+                return {**apply.without_version(finalized), "spec": {**spec, "volumeClaimTemplates": claims}}
+        raise Temporary("Waiting to replace the StatefulSet for the larger volumes.", retry_after_seconds=1.0)
+
+    @property
+    def _request(self) -> Object:
+        return {"resources": self._rendered[STATEFUL_SET.name]["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]}
+
+    def _expand_claim(self, fenced: FencedNamespace, claim: Object) -> None:
+        for pause in (*_PAUSES_SECONDS, None):
+            require_held(self._api, fenced)
+            try:
+                self._api.merge(CLAIM, fenced.namespace, name_in(claim), {"spec": self._request})
+            except (Permanent, NoCapacity) as error:
+                if pause is None or not (isinstance(error, NoCapacity) or "maximum storage" in error.internal):
+                    raise
+                self._lift_limits(fenced)
+                time.sleep(pause)
+            else:
+                return
+
+    def _lift_limits(self, fenced: FencedNamespace) -> None:
+        """The new quota has no room for the claims of nodes that are still to be retired. A start or repair sets it."""
+        quota = self._rendered[QUOTA.name]
+        hard = {name: value for name, value in quota["spec"]["hard"].items() if name != "requests.storage"}
+        apply.apply_objects(self._api, fenced, [{**quota, "spec": {"hard": hard}}, self._rendered[LIMITS.name]])
