@@ -6,6 +6,7 @@ from typing import Any
 from uuid import UUID
 
 from django.contrib import admin, messages
+from django.db.models import Q, QuerySet
 from django.forms import ChoiceField
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
@@ -22,6 +23,21 @@ from tenants.admin.impact import CONFIRMATION_FIELD
 from tenants.models import Organization
 from tenants.roles import OperatorRole
 from tenants.services.support_access import find_grant
+
+
+class SuspensionFilter(admin.SimpleListFilter):
+    """Finds the organizations or clusters that an operator has suspended."""
+
+    title = parameter_name = "suspended"
+
+    def lookups(self, request: HttpRequest, model_admin: Any) -> list[tuple[str, str]]:
+        """Return the only choice besides the default."""
+        return [("operator", "By an operator")]
+
+    def queryset(self, request: HttpRequest, queryset: QuerySet[Any]) -> QuerySet[Any]:
+        """Return the suspended rows if selected, and all otherwise."""
+        inherited = Q() if queryset.model is Organization else Q(is_organization_suspended=True)
+        return queryset.filter(~Q(suspension_reason="") | inherited) if self.value() else queryset
 
 
 def list_urls(site: admin.AdminSite) -> list[URLPattern]:

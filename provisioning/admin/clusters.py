@@ -21,6 +21,7 @@ from django.views.decorators.http import require_POST
 from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
+from provisioning.admin.actions import SuspensionFilter
 from provisioning.admin.concerns import ConcernFilter
 from provisioning.admin.nodes import describe_nodes
 from provisioning.backends.engine.names import parse_id
@@ -135,6 +136,7 @@ class ClusterAdmin(OperatorAdmin):
         AvailableFilter,
         StalledFilter,
         PauseFilter,
+        SuspensionFilter,
         "is_rolling_out",
         ArchiveFilter,
         "former_engine_runs",

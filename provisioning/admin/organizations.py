@@ -15,6 +15,7 @@ from django.utils.text import capfirst
 
 from billing.entitlements import plan_of
 from billing.models import Invoice, LimitException, Subscription
+from provisioning.admin.actions import SuspensionFilter
 from provisioning.admin.rooms import format_gib
 from provisioning.models import Cluster, Operation
 from provisioning.monitoring.capacity import ALLOTTED
@@ -29,6 +30,7 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     """Adds cluster totals, which the `tenants` app cannot import."""
 
     list_display = ("label", "owner", "members", "clusters", "memory", "disk", "created_at")
+    list_filter = (SuspensionFilter, "created_at")
     readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "related")
     fields = ("name", *readonly_fields)
 

@@ -41,6 +41,8 @@ def cluster_badges(row: Cluster) -> SafeString:
     badges = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
     if conditions.archive_warning(conditions.from_json(row.conditions)):
         badges.append(badge("Archive behind", "bad"))
+    if row.is_suspended_by_operator:
+        badges.append(badge("Operator’s suspension", "warning"))
     if row.pause_reason:
         badges.append(badge("Paused", "bad"))
     if row.region.maintenance_since is not None:

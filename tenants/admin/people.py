@@ -46,7 +46,6 @@ class OrganizationAdmin(OperatorAdmin):
 
     ordering = ("name", "id")
     search_fields = ("name", "id")
-    list_filter = ("created_at",)
     inlines = (MembershipInline,)
     may_change = True
 

@@ -147,6 +147,13 @@ def test_lifting_resumes_only_what_was_running_and_has_no_other_suspension(alice
     assert runs(guilty)
 
 
+def test_the_lists_find_what_is_suspended(site, alice, orders):
+    for key, count in (("organization_suspend", 1), ("organization_lift_suspension", 0)):
+        act(key, alice.organization)
+        for path in ("tenants/organization", "provisioning/cluster"):
+            assert len(site.get(f"/operator/{path}/?suspended=operator").context["cl"].result_list) == count
+
+
 def test_a_calendar_wakes_a_cluster_only_after_the_suspension(alice, orders, runs):
     night, morning = make_calendar(alice, orders).hours.find_pause(database_now() + timedelta(days=7))
     sleep.check_due_clusters(now=night)

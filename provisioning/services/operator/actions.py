@@ -77,10 +77,10 @@ def _restart(run: ActionRun, row: Cluster) -> None:
     run.change(clusters.restart_cluster, row)
 
 
-def _resize(run: ActionRun, row: Cluster, plan_type: str) -> None:
-    if plan_type == row.size_id:
+def _resize(run: ActionRun, row: Cluster, size: str) -> None:
+    if size == row.size_id:
         raise Conflict("The cluster already has this size.", field="plan_type")
-    run.change(clusters.resize_cluster, row, size=plan_type)
+    run.change(clusters.resize_cluster, row, size=size)
 
 
 def _upgrade(run: ActionRun, row: Cluster, release: str) -> None:
@@ -204,7 +204,7 @@ def perform(
     row = _lock_target(action, target_id)
     organization_id = row.pk if isinstance(row, Organization) else row.organization_id
     run = ActionRun(within(actor, organization_id), reason, is_dry_run)
-    action.apply(run, row, **arguments)
+    action.apply(run, row, *(arguments[argument.name] for argument in action.arguments))
     if is_dry_run:
         transaction.set_rollback(True)
         return run
