@@ -57,7 +57,8 @@ TABS = {
 
 def build_tabs(site: AdminSite, request: HttpRequest) -> dict[str, list[Link]]:
     """Return the tabs and the current tab's pages, without those that the operator may not view."""
-    tabs, current = [], []
+    tabs: list[Link] = []
+    current: list[Link] = []
     for title, names in TABS.items():
         if pages := [link for name in names if (link := _link_to(name, site, request))]:
             is_current = any(page.is_current for page in pages)

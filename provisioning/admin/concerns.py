@@ -70,7 +70,8 @@ class Section:
 
 def build_section(name: str, survey: Survey) -> Section:
     """Return a concern's tile. It reads only the rows that it shows."""
-    concern, keys, lines = CONCERNS[name], survey.keys[name][:SHOWN_ROWS], []
+    concern, keys = CONCERNS[name], survey.keys[name][:SHOWN_ROWS]
+    lines: list[SectionRow] = []
     if keys and concern.model is Operation:
         lines = describe_operations(Operation.objects.filter(pk__in=keys).order_by("created_at"))
     elif keys and concern.explain:

@@ -68,8 +68,7 @@ def seeded_fleet(clusters: int) -> Iterator[SeededFleet]:
     """Run an installation with this many clusters, each in its own organization."""
     bench = Testbench()
     try:
-        bench.start()
-        bench.migrate()
+        bench.start_migrated()
         with superuser(bench) as database:
             call = f"seed({database.info.dsn!r}, {clusters})"
         code = f"import json; from tools.bench.seed_fleet import seed; print(json.dumps({call}))"

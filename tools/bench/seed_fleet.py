@@ -56,12 +56,13 @@ UPDATE provisioning_region SET (total_memory_gib, total_cores) = (SELECT max(n),
 
 def seed(superuser_dsn: str, clusters: int) -> dict[str, Any]:
     """Seed, and do the clock process's work. Return its seconds, an operator's cookie, and ids for the pages."""
+    # First, or every organization would get a mail about these prices.
+    with transaction.atomic():
+        publish_starting_prices(currency=settings.BILLING_CURRENCY)
     with psycopg.connect(superuser_dsn, autocommit=True) as database:
         fill(database, clusters)
         database.execute(_TROUBLES)
         database.execute("VACUUM ANALYZE")
-    with transaction.atomic():
-        publish_starting_prices(currency=settings.BILLING_CURRENCY)
     advance_sequence()
     seconds = {}
     for name, task in (("revenue", keep_revenue), ("survey", keep_survey)):

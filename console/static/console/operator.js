@@ -1,5 +1,6 @@
 // Gives screen readers and keyboards what Django's admin forms leave out.
-addEventListener("load", () => {
+// Django builds its widgets when jQuery is ready, which may be after the page has loaded.
+(window.django?.jQuery ?? ((run) => run()))(() => {
   for (const select of document.querySelectorAll("select.admin-autocomplete")) {
     const label = select.labels[0];
     label.id = `${select.id}-label`;
