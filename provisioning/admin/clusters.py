@@ -32,6 +32,7 @@ from provisioning.former.details import former_engine_table
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.monitoring import readings
 from provisioning.monitoring.concerns import problem_of
+from provisioning.monitoring.survey import MAX_KEYS
 from provisioning.services import stale_database
 from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
@@ -236,10 +237,13 @@ class ClusterAdmin(OperatorAdmin):
         return selectors.with_operation(rows)
 
     def get_search_results(self, request: HttpRequest, queryset: QuerySet[Cluster], search_term: str) -> Any:
-        """Find a whole id by its index."""
+        """Find a whole id by its index. Any other text takes a scan, which the count and the page then share."""
         if cluster_id := parse_id(search_term.strip()):
             return queryset.filter(pk=cluster_id), False
-        return super().get_search_results(request, queryset, search_term)
+        found, _ = super().get_search_results(request, queryset, search_term)
+        if search_term and len(keys := list(found.order_by().values_list("pk", flat=True)[:MAX_KEYS])) < MAX_KEYS:
+            return queryset.filter(pk__in=keys), False
+        return found, False
 
     def get_fieldsets(self, request: HttpRequest, obj: Any = None) -> Any:
         """Fold the named groups, so that the nodes and conditions have the page."""

@@ -10,7 +10,7 @@ from provisioning import services
 from provisioning.models import Cluster
 from tenants.models import Organization
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
-from tests.provisioning.conftest import cluster_request
+from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy, reconcile_now
 
 pytestmark = pytest.mark.django_db
@@ -37,6 +37,13 @@ def test_a_long_list_is_counted_as_far_as_it_is_read(site):
     last = site.get("/operator/tenants/organization/?p=21")
     assert [row.name for row in last.context["cl"].result_list] == ["1000"]
     assert ">1,001 organizations" in last.text
+
+
+def test_a_cluster_is_found_by_its_name_its_id_or_a_part_of_either(site, acorn, region):
+    row, _ = make_clusters(acorn, 2)
+    Cluster.objects.filter(pk=row.pk).update(name="shipping")
+    for text in ("SHIP", str(row.pk), str(row.pk)[:8]):
+        assert list(site.get("/operator/provisioning/cluster/", {"q": text}).context["cl"].result_list) == [row]
 
 
 def test_organizations_of_one_name_differ_by_id_and_owner(site, alice, charlie):

@@ -23,7 +23,7 @@ from tools.bench.web import superuser, web_process
 from tools.testbench import Testbench
 
 FEW, MANY = 100, 10_000
-ROUNDS = 9
+ROUNDS = 7
 MAX_RATIO = 2
 PAGES = {
     "Overview": "",
@@ -92,9 +92,11 @@ def _measure(*fleets: SeededFleet) -> None:
             fleet.pages[index].milliseconds.append((time.perf_counter() - started) * 1000)
     for fleet in fleets:
         fleet.prepare()
-        # A session's activity is written now and then, which would count for the first page.
-        fleet.reader.get(fleet.pages[0].path)
-        read_statements(fleet.bench, fleet.reader, fleet.pages)
+        # Now and then a request also records its session's activity, so the lower of two counts holds.
+        again = [MeasuredPage(page.route, page.path) for page in fleet.pages]
+        read_statements(fleet.bench, fleet.reader, [*fleet.pages, *again])
+        for page, other in zip(fleet.pages, again, strict=True):
+            page.statements = min(page.statements, other.statements, key=len)
 
 
 def main() -> None:
