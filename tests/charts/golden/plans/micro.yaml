@@ -25,7 +25,7 @@ metadata:
 spec:
   hard:
     pods: '1'
-    requests.cpu: 200m
+    requests.cpu: 100m
     requests.memory: 384Mi
     limits.memory: 384Mi
     persistentvolumeclaims: '1'
@@ -371,7 +371,7 @@ spec:
           successThreshold: 1
         resources:
           requests:
-            cpu: 200m
+            cpu: 100m
             memory: 384Mi
           limits:
             memory: 384Mi
