@@ -7,17 +7,26 @@ UPDATE tenants_user SET max_free_organizations = billing_count_free_organization
 WHERE max_free_organizations IS NULL AND billing_count_free_organizations(id) >= 3
 """
 
-# The largest cluster keeps room for a copy. A plan whose operator has chosen either limit stays as it is.
+# A plan whose operator has chosen either limit stays as it is, and so does an exception for memory.
+# Each cluster keeps room for a copy. Clusters promised by an exception may have the largest size so far, 4,096 MiB.
 MEMORY = """
-UPDATE billing_plan SET max_memory_mib = greatest(3840, (
-    SELECT 2 * sum(size.brokers * size.memory_mib) AS needed
-    FROM provisioning_cluster AS cluster
-    JOIN provisioning_plantype AS size ON size.slug = cluster.plan_type_id
-    LEFT JOIN billing_subscription USING (organization_id)
-    WHERE cluster.deleted_at IS NULL AND coalesce(plan_id, 'free') = 'free'
-    GROUP BY organization_id ORDER BY needed DESC LIMIT 1
-))
-WHERE slug = 'free' AND max_memory_mib IS NULL AND max_clusters = 2
+WITH limited AS (
+    UPDATE billing_plan SET max_memory_mib = 3840
+    WHERE slug = 'free' AND max_memory_mib IS NULL AND max_clusters = 2 RETURNING slug, max_memory_mib
+), used AS (
+    SELECT organization_id, sum(size.brokers * size.memory_mib) AS total, max(size.brokers * size.memory_mib) AS largest
+    FROM provisioning_cluster AS cluster JOIN provisioning_plantype AS size ON size.slug = cluster.plan_type_id
+    WHERE cluster.deleted_at IS NULL GROUP BY organization_id
+), needed AS (
+    SELECT organization_id,
+        greatest(2 * total, CASE WHEN max_clusters > 2 THEN max_clusters::bigint * greatest(largest, 4096) END) AS mib
+    FROM used FULL JOIN billing_limitexception USING (organization_id) WHERE max_memory_mib IS NULL
+)
+INSERT INTO billing_limitexception (id, organization_id, max_memory_mib)
+SELECT gen_random_uuid(), organization_id, least(mib, 2147483647)
+FROM needed LEFT JOIN billing_subscription USING (organization_id)
+JOIN limited ON limited.slug = coalesce(plan_id, 'free') AND mib > limited.max_memory_mib
+ON CONFLICT (organization_id) DO UPDATE SET max_memory_mib = excluded.max_memory_mib
 """
 
 

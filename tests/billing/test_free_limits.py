@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 from django.db import connection
 
+from billing.entitlements import plan_of
 from billing.errors import LimitReached
-from billing.models import Plan
+from billing.models import LimitException, Plan
 from billing.plans import FREE
 from provisioning import migrations, services
 from tenants.models import Membership, User
@@ -72,9 +73,18 @@ def test_the_free_plan_fits_two_resilient_clusters_but_no_large_one(alice):
 
 @pytest.mark.usefixtures("region")
 @pytest.mark.parametrize(
-    ("size", "max_clusters", "limit"), [("small", 2, 3840), ("single-4g", 2, 8192), ("small", 9, None)]
+    ("size", "max_clusters", "promise", "limit"),
+    [
+        ("small", 2, {}, 3840),
+        ("single-4g", 2, {}, 8192),
+        ("single-4g", 9, {}, None),
+        ("small", 2, {"max_clusters": 10}, 40960),
+        ("single-4g", 2, {"max_memory_mib": 5000}, 5000),
+    ],
 )
-def test_an_upgrade_sets_the_limits_above_present_use(alice, bob, size, max_clusters, limit):
+def test_an_upgrade_sets_the_limits_above_present_use(alice, bob, size, max_clusters, promise, limit):
+    if promise:
+        LimitException.objects.create(organization=alice.organization, **promise)
     Plan.objects.update(max_clusters=max_clusters)
     services.create_cluster(actor=alice.actor, request=cluster_request(size=size))
     for _ in range(4):
@@ -86,5 +96,6 @@ def test_an_upgrade_sets_the_limits_above_present_use(alice, bob, size, max_clus
         cursor.execute(migration.ORGANIZATIONS)
         cursor.execute(migration.MEMORY)
 
-    assert dict(Plan.objects.values_list("pk", "max_memory_mib")) == {"free": limit, "team": None}
+    assert dict(Plan.objects.values_list("pk", "max_memory_mib")) == {"free": limit and 3840, "team": None}
+    assert plan_of(alice.organization.pk).max_memory_mib == limit
     assert [User.objects.get(pk=person.user.pk).max_free_organizations for person in (alice, bob)] == [6, None]
