@@ -9,9 +9,11 @@ import logging
 from contextlib import suppress
 from dataclasses import asdict
 from datetime import timedelta
+from math import ceil
+from time import monotonic
 from typing import Any
 
-from django.db.models import F, Q
+from django.db.models import F, Q, Sum
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
@@ -19,7 +21,7 @@ from provisioning import executor
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, ClusterReading, Region
+from provisioning.models import Cluster, ClusterReading
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -27,8 +29,10 @@ from tenants.db_time import database_now
 logger = logging.getLogger(__name__)
 
 INTERVAL = timedelta(minutes=1)
-# Every 20 s. Together with the reconciler's budget, an idle region must stay below two requests a second.
+# A pass runs every 20 s, and takes one request for each node. A large region gets more, for a rotation in 20 minutes.
 NODES_PER_PASS = 12
+PASSES_PER_ROTATION = 60
+PASS_SECONDS = 15
 LOGS_KEPT = timedelta(hours=1)
 _BYTES_PER_MIB = 2**20
 
@@ -60,14 +64,19 @@ def read_due() -> None:
     stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING)
     stopped.filter(logs_read_at=None, requested_at=None).delete()
     is_due = Q(reading__read_at=None) | Q(reading__read_at__lt=Now() - INTERVAL) | Q(reading__read_at__gt=Now())
-    due = Cluster.objects.managed().filter(is_due, lifecycle=Lifecycle.RUNNING, was_healthy=True)
-    oldest = due.select_related("region", "size").order_by(F("reading__read_at").asc(nulls_first=True))
-    for region in Region.objects.filter(unreachable_since=None):
-        _read_some(list(oldest.filter(region=region)[:NODES_PER_PASS]))
+    running = Cluster.objects.managed().filter(
+        lifecycle=Lifecycle.RUNNING, was_healthy=True, region__unreachable_since=None
+    )
+    due = running.filter(is_due).select_related("region", "size").order_by(F("reading__read_at").asc(nulls_first=True))
+    # The smallest region comes first, and leaves the rest of its share of the time to the larger ones.
+    regions = list(running.values_list("region").annotate(total=Sum("size__nodes")).order_by("total"))
+    end = monotonic() + PASS_SECONDS
+    for done, (region_id, total) in enumerate(regions):
+        nodes, now = max(NODES_PER_PASS, ceil(total / PASSES_PER_ROTATION)), monotonic()
+        _read_some(list(due.filter(region=region_id)[:nodes]), nodes, now + (end - now) / (len(regions) - done))
 
 
-def _read_some(rows: list[Cluster]) -> None:
-    left = NODES_PER_PASS
+def _read_some(rows: list[Cluster], left: int, deadline: float) -> None:
     for row in rows:
         try:
             _read_figures(row)
@@ -76,7 +85,7 @@ def _read_some(rows: list[Cluster]) -> None:
             # It goes to the end of the queue, or it would keep the region's other clusters from being read.
             _record(row, [])
             return
-        if (left := left - row.size.nodes) <= 0:
+        if (left := left - row.size.nodes) <= 0 or monotonic() >= deadline:
             return
 
 

@@ -61,6 +61,16 @@ def test_a_pass_asks_few_nodes_and_a_failing_cluster_blocks_no_other(acorn, regi
         assert ClusterReading.objects.count() == count
 
 
+@pytest.mark.parametrize(("seconds", "count"), [(3600, 15), (0, 1)])
+def test_a_pass_grows_with_the_region_while_it_has_time(acorn, region, monkeypatch, seconds, count):
+    monkeypatch.setattr(readings, "PASSES_PER_ROTATION", 2)
+    monkeypatch.setattr(readings, "PASS_SECONDS", seconds)
+    make_clusters(acorn, 30)
+    Cluster.objects.update(was_healthy=True)
+    readings.read_due()
+    assert ClusterReading.objects.count() == count
+
+
 def test_logs_are_read_on_request_and_discarded_later(site, alice, region):
     cluster = create_healthy(alice, cluster_request(size="resilient"))
     region.faults["read_log"] = [Permanent("No <permission>.")]
