@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from uuid import UUID
 
@@ -30,6 +30,7 @@ class Actor:
         source_address: the client's IP address, or "" for the system.
         request_id: correlates the audit events and log lines of one request.
         suspension_reason: why an operator has suspended the member's organization, or "".
+        withheld: the role's permissions that the suspension takes away.
         operator_roles: empty outside the operator site and the operator API.
     """
 
@@ -41,6 +42,7 @@ class Actor:
     source_address: str = ""
     request_id: str = ""
     suspension_reason: str = ""
+    withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
 
     def require(self, permission: Permission) -> None:
@@ -49,6 +51,10 @@ class Actor:
             raise OrganizationSuspended.because(self.suspension_reason)
         if permission not in self.permissions:
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
+
+    def for_revoking(self) -> Actor:
+        """Return the actor with its whole role. A suspended team must be able to take an intruder's access away."""
+        return replace(self, permissions=self.permissions | self.withheld, suspension_reason="")
 
     def require_role(self, *roles: OperatorRole) -> None:
         """Raise `NotPermitted` unless this is an operator with one of these roles."""

@@ -254,6 +254,7 @@ _NOTICES = {
     "email_deleted": "an e-mail address of your account was removed",
     "identity_linked": "company sign-in was linked to your account",
     "identity_unlinked": "an operator unlinked company sign-in from your account",
+    "operator_token_created": "an operator token was created",
     "password_changed": "your password was changed",
     "password_reset": "your password was reset",
     "password_set": "a password was set",

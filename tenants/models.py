@@ -51,6 +51,8 @@ class User(AbstractBaseUser, PermissionsMixin):
     max_free_organizations = models.PositiveIntegerField(
         null=True, blank=True, help_text="Empty: the installation’s limit."
     )
+    # Those that the user owned or administered when they were suspended. Leaving one does not change this.
+    suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
 
     objects = UserManager()
 
@@ -179,6 +181,8 @@ class Audience(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     token_version = models.PositiveIntegerField(default=1, db_column="epoch")
+    # By an operator. The engine may still run, because its stop can wait for its region.
+    is_suspended = models.BooleanField(default=False, db_default=False, editable=False)
     closed_at = models.DateTimeField(null=True, blank=True)
 
     def __str__(self) -> str:

@@ -217,7 +217,7 @@ def issue_token(
 
     Raises:
         InvalidClient: unknown client, wrong secret, disabled, expired or revoked; always the same message. Only a valid
-            secret learns that its organization is suspended.
+            secret learns that its organization or cluster is suspended.
         InvalidTarget: the client is not for this audience, or its cluster is deleted.
         InvalidScope: the credential lacks one of the scopes.
         Temporary: the installation has no signing key yet.
@@ -296,6 +296,8 @@ def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
 
 def _open_audience_value(audience_id: UUID) -> str:
     audience = Audience.objects.filter(pk=audience_id, closed_at=None).first()
+    if audience and audience.is_suspended:
+        raise InvalidClient("An operator has suspended this client's cluster. The console says why.")
     return audience.value if audience else ""
 
 

@@ -6,7 +6,7 @@ The same views serve both. Under a cluster's URL they manage that cluster's cred
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
 from typing import Any
@@ -54,6 +54,11 @@ class CredentialScope:
         """Whether the actor may create and change credentials in this scope."""
         needed = Permission.CREDENTIALS_WRITE if self.cluster_id else Permission.API_CREDENTIALS_WRITE
         return needed in self.actor.permissions
+
+    @property
+    def may_revoke(self) -> bool:
+        """Whether the actor may revoke credentials and secrets in this scope."""
+        return replace(self, actor=self.actor.for_revoking()).may_write
 
     @property
     def refusal(self) -> str:

@@ -62,10 +62,12 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
             messages.success(request, f"Invitation sent to {invitation.email}. It is valid for 7 days.")
             return redirect("console:members")
     may_write = Permission.MEMBERS_WRITE in actor.permissions
+    may_revoke = Permission.MEMBERS_WRITE in actor.for_revoking().permissions
     context = {
         "form": form if may_write else None,
+        "may_revoke": may_revoke,
         "members": selectors.members_of(actor).items,
-        "invitations": selectors.invitations_of(actor).items if may_write else (),
+        "invitations": selectors.invitations_of(actor).items if may_revoke else (),
         "roles": [(role.value, label_for(role).text) for role in grantable],
         "role_descriptions": [(label_for(role).text, note) for role, note in ROLE_DESCRIPTIONS.items()],
         "may_transfer": Permission.ORGANIZATION_TRANSFER in actor.permissions,

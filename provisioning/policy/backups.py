@@ -31,8 +31,9 @@ def backup_refusal(use: BackupUse, backup: BackupSituation) -> ControlPlaneError
     """Return why the backup cannot be used like this now, or None."""
     if refusal := _excluded(use, backup):
         return refusal
-    if backup.is_suspended_by_operator and use is not BackupUse.DELETE:
-        return SuspendedByOperator("An operator has suspended this backup’s cluster, so its data cannot run elsewhere.")
+    if backup.is_suspended_by_operator:
+        refused = "be deleted" if use is BackupUse.DELETE else "run elsewhere"
+        return SuspendedByOperator(f"An operator has suspended this backup’s cluster, so its data cannot {refused}.")
     if use is BackupUse.DELETE and backup.is_being_read:
         return BackupNotUsable("A cluster is being restored from this backup. Wait until it is healthy.")
     return _test_refusal(backup) if use is BackupUse.TEST else None

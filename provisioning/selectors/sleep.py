@@ -23,6 +23,8 @@ from tenants.roles import Permission
 # The opposite of `policy.sleep.needs_confirmation`, as a filter for clusters.
 IS_DEVELOPMENT = Q(stage=Stage.DEV, is_protected=False, drill_of=None)
 TEMPORARY_REASONS = (SleepReason.CALENDAR, SleepReason.BUDGET_AT_NIGHT, SleepReason.BUDGET)
+# In the changes of the operations with which an operator's suspension begins and ends. They overrule no sleep.
+OPERATOR_SUSPENSION = "suspended_by_operator"
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +91,8 @@ def is_asleep(state: SleepState, cluster: Cluster, overruled_at: datetime | None
 def find_overruled_at(cluster: Cluster) -> datetime | None:
     """Return when a person or a program last started or suspended the cluster. An undone deletion does neither."""
     operations = Operation.objects.filter(Q(kind=OperationKind.CREATE) | Q(changes__has_key="lifecycle"))
-    requested = operations.exclude(actor_kind=PrincipalKind.SYSTEM).filter(cluster=cluster)
+    is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_key=OPERATOR_SUSPENSION)
+    requested = operations.exclude(is_imposed).filter(cluster=cluster)
     deletions = (OperationKind.DELETE, OperationKind.UNDO_DELETION)
     latest: datetime | None = requested.exclude(kind__in=deletions).aggregate(at=Max("created_at"))["at"]
     return latest

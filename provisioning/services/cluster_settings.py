@@ -14,6 +14,7 @@ from provisioning.domain.enums import (
     StepKind,
 )
 from provisioning.domain.spec import Lifecycle
+from provisioning.errors import SuspendedByOperator
 from provisioning.models import Cluster
 from provisioning.services.losses import count_lost_backups
 from provisioning.services.validation import (
@@ -82,6 +83,10 @@ def _require_right_to_delete(actor: Actor, row: Cluster, changes: Changes) -> No
         except NotPermitted as error:
             message = f"{effect} That needs the right to delete. {error.message}"
             raise NotPermitted(message, field=field, **error.details) from None
+        if row.is_suspended_by_operator and field in ("archive_days", "backups_kept"):
+            raise SuspendedByOperator(
+                f"{effect} An operator has suspended this cluster, so its data is kept.", field=field
+            )
 
 
 def _validate_archive_switch(row: Cluster, archive_days: int) -> tuple[StepKind, ...]:

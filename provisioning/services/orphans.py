@@ -301,6 +301,7 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
     row.audience = tenancy.open_audience(
         organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
     )
+    tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
     row.cleanup_due_at = Now() if row.archive_days else None
     row.save(force_insert=True)
     if row.data_source is not None and row.data_source._state.adding:

@@ -50,11 +50,15 @@ def fields_before_deletion(row: Cluster) -> dict[str, Any]:
     """
     if not row.is_rolling_out and row.previous_release_id is None:
         return {}
-    operation = read.latest_rollout(row)
+    operation = find_undoable_rollout(row)
+    return rolled_back_fields(operation) if operation else {"previous_release_id": None, **_END_FIELDS}
+
+
+def find_undoable_rollout(row: Cluster) -> Operation | None:
+    """Return the cluster's rollout, if it has one that can still be rolled back."""
     # A rollout is committed before its last step is recorded as started.
-    if operation is None or not row.is_rolling_out or not policy.can_undo(read.operation_situation_of(operation)):
-        return {"previous_release_id": None, **_END_FIELDS}
-    return rolled_back_fields(operation)
+    operation = read.latest_rollout(row) if row.is_rolling_out else None
+    return operation if operation and policy.can_undo(read.operation_situation_of(operation)) else None
 
 
 def commit_rollout(row: Cluster) -> None:

@@ -107,12 +107,14 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
     """Return the actor of a user who need not be signed in yet. This sets no database scope."""
     permissions = permissions_of(Role(membership.role)) if membership else frozenset()
     suspension = membership.organization.suspension_reason if membership else ""
+    withheld = permissions - KEPT_WHILE_SUSPENDED if suspension else frozenset()
     return Actor(
         kind=PrincipalKind.PERSON,
         principal_id=str(user.pk),
         label=user.email,
         organization_id=membership.organization_id if membership else None,
-        permissions=permissions & KEPT_WHILE_SUSPENDED if suspension else permissions,
+        permissions=permissions - withheld,
+        withheld=withheld,
         suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),

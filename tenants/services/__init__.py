@@ -14,6 +14,7 @@ from tenants.services.credentials import (
     revoke_credential,
     revoke_secret,
     rotate_signing_key,
+    set_audience_suspended,
     update_credential,
 )
 from tenants.services.invitations import accept_invitation, invite_member, resend_invitation, revoke_invitation
@@ -52,6 +53,7 @@ __all__ = [
     "revoke_secret",
     "rotate_signing_key",
     "send_overdue_mail",
+    "set_audience_suspended",
     "transfer_ownership",
     "update_credential",
 ]

@@ -121,7 +121,7 @@ def revoke_secret(
     *, actor: Actor, credential_id: UUID, secret_id: UUID, audience_id: UUID | Unset | None = UNSET
 ) -> None:
     """Revoke one secret immediately. Idempotent. Raises `NotFound`, `NotPermitted`."""
-    credential = _lock_live(actor, credential_id, audience_id)
+    credential = _lock_live(actor.for_revoking(), credential_id, audience_id)
     secret = credential.secrets.filter(pk=secret_id).first()
     if secret is None:
         raise NotFound("This credential has no such secret.")
@@ -173,7 +173,7 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     Its REST API tokens stop working immediately. An engine accepts existing tokens until they expire or access to the
     cluster is revoked.
     """
-    credential = _lock_live(actor, credential_id, audience_id)
+    credential = _lock_live(actor.for_revoking(), credential_id, audience_id)
     credential.secrets.filter(revoked_at=None).update(revoked_at=Now())
     credential.revoked_at = database_now()
     credential.save(update_fields=["revoked_at"])
@@ -198,6 +198,11 @@ def increment_token_version(audience_id: UUID) -> int:
     """Increment and return the token version. An engine started with it rejects all earlier tokens."""
     Audience.objects.filter(pk=audience_id).update(token_version=F("token_version") + 1)
     return Audience.objects.values_list("token_version", flat=True).get(pk=audience_id)
+
+
+def set_audience_suspended(audience_id: UUID, *, is_suspended: bool) -> None:
+    """Refuse a cluster's tokens during an operator's suspension, or issue them again."""
+    Audience.objects.filter(pk=audience_id).update(is_suspended=is_suspended)
 
 
 def close_audience(audience_id: UUID) -> None:

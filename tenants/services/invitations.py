@@ -86,7 +86,7 @@ def resend_invitation(*, actor: Actor, invitation_id: UUID) -> Invitation:
 @transaction.atomic
 def revoke_invitation(*, actor: Actor, invitation_id: UUID) -> None:
     """Invalidate an invitation's link. Raises `InvitationUnusable` if it is already accepted or revoked."""
-    actor.require(Permission.MEMBERS_WRITE)
+    actor.for_revoking().require(Permission.MEMBERS_WRITE)
     invitation = _lock_open(actor, invitation_id)
     invitation.revoked_at = database_now()
     invitation.save(update_fields=["revoked_at"])
@@ -98,7 +98,7 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
     """Accept an invitation. The user must have confirmed the address that it was sent to.
 
     Raises:
-        InvitationUnusable: accepted, revoked or expired, or meant for another address.
+        InvitationUnusable: accepted, revoked or expired, meant for another address, or during a suspension.
         InvalidMember: the user is already a member.
         EntitlementExceeded: the plan has no seat left.
         NotFound: no such invitation.
@@ -110,6 +110,8 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
         organization = lock_organization(presented.organization_id)
         invitation = Invitation.objects.select_for_update().get(pk=presented.pk)
         _require_usable(invitation, actor)
+        if organization.suspension_reason:
+            raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
         _require_seat(organization, member_limit, pending=0)
         _join(invitation, actor)
     return organization

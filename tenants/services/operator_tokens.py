@@ -1,4 +1,4 @@
-"""Tokens for the operator API. Only the system role can read their table."""
+"""Tokens for the operator API. Only the system role can read or create them."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from common.errors import Conflict, InvalidRequest
 from tenants import audit, tokens
 from tenants.actor import Actor
 from tenants.db_time import database_now
-from tenants.models import OperatorToken, User
+from tenants.models import MailKind, OperatorToken, User
 from tenants.naming import clean_name
 from tenants.roles import OperatorRole
+from tenants.services.mails import queue_mail
 
 MAX_TOKENS = 10
 MAX_DAYS = 90
@@ -39,6 +40,7 @@ def create_token(*, actor: Actor, name: str, roles: Collection[str], days: int) 
     )
     changes = {"name": (None, row.name), "roles": (None, granted), "expires_at": (None, expires_at)}
     audit.record(actor, action="operator.operatortoken.added", target=row, changes=changes)
+    queue_mail(kind=MailKind.SECURITY_NOTICE, address=owner.email, user=owner, subject_id="operator_token_created")
     return text
 
 

@@ -29,7 +29,6 @@ def create_organization(*, actor: Actor, name: str, count_free: CountFree) -> Or
     """
     if actor.kind is not PrincipalKind.PERSON:
         raise NotPermitted("Only a user can create an organization. Sign in to the console.")
-    _refuse_if_managing_suspended(actor)
     organization = Organization(id=uuid4(), name=clean_name(name))
     with within_ownership_limit(actor, UUID(actor.principal_id), count_free), acting_in(organization.pk):
         organization.save(force_insert=True)
@@ -81,7 +80,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
     """
     membership = _lock_member(actor, membership_id)
     if str(membership.user_id) != actor.principal_id:
-        actor.require(Permission.MEMBERS_WRITE)
+        actor.for_revoking().require(Permission.MEMBERS_WRITE)
     _refuse_owner(membership)
     audit.record(
         actor,
@@ -163,12 +162,6 @@ def lock_unless_suspended(organization_id: UUID) -> None:
     """Lock the organization before adding an engine to it. The request may have begun before its suspension."""
     if reason := lock_organization(organization_id).suspension_reason:
         raise OrganizationSuspended.because(reason)
-
-
-def _refuse_if_managing_suspended(actor: Actor) -> None:
-    managed = Membership.objects.filter(user_id=actor.principal_id, role__in=(Role.OWNER, Role.ADMIN))
-    if name := managed.exclude(organization__suspension_reason="").values_list("organization__name", flat=True).first():
-        raise OrganizationSuspended(f"You cannot create an organization while “{name}” is suspended. Ask an operator.")
 
 
 def grantable_role(actor: Actor, role: str) -> Role:

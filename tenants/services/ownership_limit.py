@@ -1,4 +1,4 @@
-"""The limit of free organizations for each account. Without it, every limit of the free plan could be multiplied."""
+"""Who may own another organization. Without these rules, one more would evade a suspension or a free plan's limit."""
 
 from __future__ import annotations
 
@@ -7,13 +7,30 @@ from contextlib import contextmanager
 from uuid import UUID
 
 from django.conf import settings
+from django.db.models import F, Func, Value
 
 from common.errors import EntitlementExceeded
 from tenants.actor import Actor
-from tenants.models import User
+from tenants.errors import InvalidMember, OrganizationSuspended
+from tenants.models import Membership, User
+from tenants.roles import Role
 
 # Counts a user's organizations on the free plan. `tenants` knows no plans, so the caller supplies it.
 CountFree = Callable[[UUID], int]
+
+
+def set_managers_barred(organization_id: UUID, *, is_barred: bool) -> None:
+    """Keep a locked organization's owner and admins from owning another, or end that. Needs the system role."""
+    if is_barred:
+        managers = Membership.objects.for_organization(organization_id).filter(role__in=(Role.OWNER, Role.ADMIN))
+        users = User.objects.filter(pk__in=managers.values("user"))
+        users = users.exclude(suspended_organization_ids__contains=[organization_id])
+    else:
+        users = User.objects.filter(suspended_organization_ids__contains=[organization_id])
+    function = "array_append" if is_barred else "array_remove"
+    users.update(
+        suspended_organization_ids=Func(F("suspended_organization_ids"), Value(organization_id), function=function)
+    )
 
 
 @contextmanager
@@ -22,8 +39,15 @@ def within_ownership_limit(actor: Actor, user_id: UUID, count_free: CountFree) -
 
     Raises:
         EntitlementExceeded: the user has got one free organization too many.
+        OrganizationSuspended, InvalidMember: a suspension bars the actor, or the other user.
     """
     user = User.objects.select_for_update(no_key=True).get(pk=user_id)
+    if user.suspended_organization_ids:
+        if str(user_id) != actor.principal_id:
+            raise InvalidMember("This member cannot become an owner now. They can ask an operator.", field="member_id")
+        raise OrganizationSuspended(
+            "You cannot create an organization while one that you have managed is suspended. Ask an operator."
+        )
     limit = settings.FREE_ORGANIZATIONS if user.max_free_organizations is None else user.max_free_organizations
     used = count_free(user_id)
     yield

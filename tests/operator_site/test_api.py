@@ -1,5 +1,6 @@
 """The operator API and its tokens. The routes come from the URL resolver."""
 
+import re
 from uuid import uuid4
 
 import jsonschema
@@ -13,7 +14,8 @@ from drf_spectacular.validation import validate_schema
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import services
-from tenants.models import AuditEvent, OperatorToken, User
+from tenants import mail
+from tenants.models import AuditEvent, OperatorToken, OutgoingMail, User
 from tenants.roles import API_SCOPES
 from tenants.services.operator_tokens import MAX_TOKENS
 from tenants.services.support import reset_second_factor
@@ -21,7 +23,7 @@ from tests.architecture.conftest import fingerprint_rows
 from tests.architecture.routes import all_routes
 from tests.billing.invoice_rows import make_invoice
 from tests.config.schemas import to_strict_schema
-from tests.factories import make_credential
+from tests.factories import make_credential, sign_in_with_factor
 from tests.operator_site.operators import ALL_ROLES, ask_for_token, sign_in, token_client
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR
@@ -107,7 +109,10 @@ def test_an_action_has_a_dry_run_and_runs_once_for_a_key(robot, operator, docume
     path, before = f"{API}organizations/{{object_id}}/suspend", fingerprint_rows(cluster.organization)
     address = path.format(object_id=cluster.organization_id)
     (effect,) = checked(document, path, robot.post(f"{address}?dry_run=true", REASON, format="json"))["effects"]
-    assert effect["preview"]["changes"] == {"lifecycle": ["running", "suspended"]}
+    assert effect["preview"]["changes"] == {
+        "lifecycle": ["running", "suspended"],
+        "suspended_by_operator": [False, True],
+    }
     assert fingerprint_rows(cluster.organization) == before
     for _ in range(2):
         response = robot.post(address, REASON, format="json", headers={"Idempotency-Key": "k"})
@@ -140,6 +145,21 @@ def test_an_operation_is_retried_and_cancelled(robot, cluster):
 def test_a_token_ends_with_its_time_and_its_owners_rights(robot, operator, end, status):
     end(User.objects.filter(pk=operator.pk))
     assert robot.post(f"{API}clusters/{uuid4()}/restart", REASON, format="json").status_code == status
+
+
+@pytest.mark.parametrize("is_reset", [False, True])
+def test_a_new_token_is_announced_and_ends_with_the_password(robot, operator, client, is_reset):
+    assert "an operator token was created" in mail.render(OutgoingMail.objects.get(user=operator)).subject
+    other, url = token_client(sign_in()), reverse("account_change_password")
+    operator.set_password("old")
+    operator.save()
+    if is_reset:
+        body = mail.render(OutgoingMail(kind="reset_password", user=operator)).body
+        url = client.get(re.search(r"/accounts/\S+", body)[0]).url
+    else:
+        sign_in_with_factor(client, operator)
+    client.post(url, {"oldpassword": "old", "password1": "seven green ladders", "password2": "seven green ladders"})
+    assert [each.get(f"{API}regions").status_code for each in (robot, other)] == [401, 200]
 
 
 def test_tokens_are_bounded_and_revoked_by_their_owner(site, robot):

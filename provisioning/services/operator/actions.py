@@ -189,7 +189,7 @@ ACTIONS = (
         title="Revoke credential",
         sentence="revoked the credential",
         description="This is permanent. If it is a cluster’s, that engine restarts, and its clients need new tokens.",
-        is_relevant=lambda row: not row.revoked_at,
+        is_relevant=lambda row: not row.revoked_at or row.audience_id,
     ),
 )
 

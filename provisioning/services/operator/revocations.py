@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+from uuid import UUID
+
+from django.db import transaction
 from django.db.models import QuerySet
 
 from common.errors import Conflict
-from provisioning.models import Cluster
+from provisioning.models import Cluster, Operation
 from provisioning.services.clusters import revoke_access
+from provisioning.services.operation_requests import cancel_operation
 from provisioning.services.operator.run import ActionRun
+from provisioning.services.rollouts import find_undoable_rollout
 from tenants import services as tenancy
+from tenants.actor import Actor
 from tenants.models import Credential, Organization
 
 
 def revoke_one(run: ActionRun, row: Credential) -> None:
     """Revoke a credential. An engine cannot reject single tokens, so its other clients need new ones too."""
-    if row.revoked_at:
+    if row.revoked_at and row.audience_id is None:
         raise Conflict("This credential is already revoked.")
     _revoke(run, Credential.objects.filter(pk=row.pk), Cluster.objects.filter(audience__credentials=row))
 
@@ -32,11 +38,26 @@ def revoke_of_organization(run: ActionRun, row: Organization) -> None:
 def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySet[Cluster]) -> None:
     # This locks the audiences, so no credential is added to them after the list below is read.
     for cluster in clusters.filter(deleted_at=None, drill_of=None).order_by("name"):
+        rollout = find_undoable_rollout(cluster)
         try:
-            run.change(revoke_access, cluster)
+            run.change(_revoke_tokens, cluster, rollout=rollout)
         except Conflict as error:
             # A leaked secret must not stay valid for that.
-            run.notes.append(f"The tokens already issued for “{cluster.name}” stay valid. {error.message}")
+            run.notes.append(
+                f"The tokens already issued for “{cluster.name}” stay valid. {error.message} "
+                "You can repeat this revocation later."
+            )
+        else:
+            if rollout:
+                run.notes.append(f"The change of release or restore of “{cluster.name}” is cancelled and rolled back.")
     for credential in credentials.filter(revoked_at=None, audience__closed_at=None).order_by("name"):
         tenancy.revoke_credential(actor=run.actor, credential_id=credential.pk)
         run.notes.append(f"The credential “{credential.name}” ({credential.client_id}) is revoked permanently.")
+
+
+@transaction.atomic
+def _revoke_tokens(*, actor: Actor, cluster_id: UUID, rollout: Operation | None) -> Operation:
+    """Cancel a rollout first, or an intruder could keep tokens valid by starting one."""
+    if rollout:
+        cancel_operation(actor=actor, operation_id=rollout.pk)
+    return revoke_access(actor=actor, cluster_id=cluster_id)

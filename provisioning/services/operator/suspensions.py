@@ -10,15 +10,18 @@ from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import TemporaryCluster, Unmanaged
 from provisioning.models import Cluster, Operation
-from provisioning.services.changes import save_change
-from provisioning.services.clusters import resume_cluster
+from provisioning.policy import Change
+from provisioning.selectors.sleep import OPERATOR_SUSPENSION
+from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.rollouts import fields_before_deletion
-from provisioning.services.validation import validate_suspend
+from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout
+from provisioning.services.validation import validate_resume, validate_suspend
 from tenants.actor import Actor
 from tenants.models import Membership, Organization
 from tenants.roles import Role
+from tenants.services import set_audience_suspended
 from tenants.services.organizations import lock_organization
+from tenants.services.ownership_limit import set_managers_barred
 
 
 def suspend_cluster(run: ActionRun, row: Cluster) -> None:
@@ -29,6 +32,7 @@ def suspend_cluster(run: ActionRun, row: Cluster) -> None:
         raise TemporaryCluster("This is a temporary copy for a restore test. Cancel its operation instead.")
     row.suspension_reason = run.reason
     row.save(update_fields=["suspension_reason"])
+    set_audience_suspended(row.audience_id, is_suspended=True)
     _stop_if_running(run, row)
 
 
@@ -39,6 +43,7 @@ def lift_cluster(run: ActionRun, row: Cluster) -> None:
         raise Conflict(f"This cluster has no suspension by an operator of its own.{advice}")
     row.suspension_reason = ""
     row.save(update_fields=["suspension_reason"])
+    set_audience_suspended(row.audience_id, is_suspended=False)
     _resume_if_free(run, row)
 
 
@@ -73,9 +78,10 @@ def lock_with_clusters(organization_id: UUID) -> Organization:
 def _set_suspension(organization: Organization, reason: str) -> list[Cluster]:
     """Mark the organization and its clusters, and return those. A restore test has no clients, and ends by itself."""
     Organization.objects.filter(pk=organization.pk).update(suspension_reason=reason)
+    set_managers_barred(organization.pk, is_barred=bool(reason))
     clusters = Cluster.objects.for_organization(organization.pk).filter(drill_of=None)
     clusters.update(is_organization_suspended=bool(reason))
-    return list(clusters.live().order_by("name"))
+    return list(clusters.live().select_related("region").order_by("name"))
 
 
 def _stop_if_running(run: ActionRun, row: Cluster) -> None:
@@ -89,11 +95,25 @@ def _stop_if_running(run: ActionRun, row: Cluster) -> None:
     elif row.lifecycle == Lifecycle.SUSPENDED:
         run.notes.append(f"“{row.name}” is already suspended.")
     else:
-        if row.is_rolling_out:
+        if find_undoable_rollout(row):
             run.notes.append(
                 f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
             )
         run.change(_stop, row, how_to_undo="Lift the suspension. The cluster’s data is kept.")
+    if is_managed(row.release_id) and (awaited := _awaited_by(row)):
+        run.notes.append(
+            f"If the engine of “{row.name}” still runs, its stop waits until {awaited}. Its clients get no new tokens, "
+            "but work until theirs expire."
+        )
+
+
+def _awaited_by(row: Cluster) -> str:
+    obstacles = {
+        "an operator unpauses the cluster": row.pause_reason,
+        "the region’s maintenance ends": row.region.maintenance_since,
+        "the region is reachable": row.region.unreachable_since,
+    }
+    return " and ".join(text for text, applies in obstacles.items() if applies)
 
 
 def _stop(*, actor: Actor, cluster_id: UUID) -> Operation:
@@ -101,9 +121,17 @@ def _stop(*, actor: Actor, cluster_id: UUID) -> Operation:
     row = Cluster.objects.get(pk=cluster_id)
     change, rollback = validate_suspend(row), fields_before_deletion(row)
     was_running = rollback.get("lifecycle", row.lifecycle) == Lifecycle.RUNNING
-    return save_change(
-        actor, row, replace(change, fields={**rollback, **change.fields, "resumes_when_lifted": was_running})
-    )
+    rollout = find_undoable_rollout(row)
+    undone = {name: pair[::-1] for name, pair in rollout.changes.items()} if rollout else {}
+    fields = {**rollback, **change.fields, "resumes_when_lifted": was_running}
+    changes = {**undone, **change.changes, OPERATOR_SUSPENSION: [False, True]}
+    return save_change(actor, row, replace(change, fields=fields, changes=changes))
+
+
+def _resume(*, actor: Actor, cluster_id: UUID) -> Operation:
+    row, _ = lock_for_change(actor, cluster_id, None, Change.RESUME)
+    change = validate_resume(row)
+    return save_change(actor, row, replace(change, changes={**change.changes, OPERATOR_SUSPENSION: [True, False]}))
 
 
 def _resume_if_free(run: ActionRun, row: Cluster) -> None:
@@ -111,6 +139,6 @@ def _resume_if_free(run: ActionRun, row: Cluster) -> None:
         run.notes.append(f"“{row.name}” keeps its {'own' if row.suspension_reason else 'organization’s'} suspension.")
     elif row.resumes_when_lifted:
         Cluster.objects.filter(pk=row.pk).update(resumes_when_lifted=False)
-        run.change(resume_cluster, row)
+        run.change(_resume, row)
     elif row.lifecycle == Lifecycle.SUSPENDED:
         run.notes.append(f"“{row.name}” was not running before, so this does not start it.")
