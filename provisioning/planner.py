@@ -235,9 +235,12 @@ def _next_to_replace(
     """
     if not observed.available:
         return None
-    if is_steady(desired, observed):
+    # All nodes store the same data, so they run short together, and a size with more partitions has no less room.
+    is_growing = 0 < observed.open_partitions < desired.size.partitions
+    nodes = _observed_nodes(desired.node_ids, observed)
+    unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
+    if not unhealthy:
         return outdated[-1]
-    unhealthy = [node for node in _observed_nodes(desired.node_ids, observed) if not node.healthy]
     return unhealthy[0] if len(unhealthy) == 1 and unhealthy[0] in outdated else None
 
 

@@ -199,6 +199,7 @@ class ObservedNode:
         healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
         lacks_memory: it rejects work for lack of memory.
+        has_caught_up: it would be healthy if it had enough memory and disk.
     """
 
     node_id: int
@@ -212,6 +213,7 @@ class ObservedNode:
     is_single: bool = False
     has_desired_data: bool = True
     lacks_memory: bool = False
+    has_caught_up: bool = False
 
 
 @dataclass(frozen=True, slots=True)

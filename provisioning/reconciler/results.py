@@ -87,7 +87,8 @@ def temporary_failure(
     if inputs.resize and isinstance(error, NoCapacity):
         # A suspended cluster holds no room, so its larger size would fit even less.
         resumes_smaller = inputs.situation.operation is OperationKind.RESUME and inputs.resize.added_memory_mib < 0
-        if not resumes_smaller:
+        returns_to_one_node = inputs.row.is_converting and not inputs.row.is_gaining_replicas
+        if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
     message, unreachable_since = word_error(error.code, error.message), inputs.situation.region.unreachable_since

@@ -219,9 +219,10 @@ def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bo
     if desired.lifecycle is not Lifecycle.RUNNING or observed is None:
         return result.finishes_deletion
     if inputs.row.is_converting:
-        # Node 0 serves only with the layout that its data has. Replicas that are short of room have joined too.
-        serves = observed.node(0).healthy or (inputs.row.is_gaining_replicas and observed.available)
-        return serves and observed.node(0).digest == desired.digest and not result.reverts_size
+        # A single node responds only once it has its data back. Replicas that are short of room have joined too.
+        first = observed.node(0)
+        serves = (first.healthy or observed.available) if inputs.row.is_gaining_replicas else first.responds
+        return serves and first.digest == desired.digest and not result.reverts_size
     has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
     return _is_converged(result) or (has_grown and planner.is_applied(desired, observed))
 

@@ -46,19 +46,20 @@ def validate_resize(size_slug: str) -> ChangeValidator:
                 "A cluster can get more partitions or replicas only once it has run. Wait for that, or delete it and "
                 "create it with that size."
             )
-        _require_disk_for_copies(row.previous_size or row.size, size)
+        if layouts.growth_of(row.layout, size):
+            _require_no_less_room(row.previous_size or row.size, size)
         limits.require_capacity_to_resize(row, size)
         return plan_resize(row, size)
 
     return validate
 
 
-def _require_disk_for_copies(current: Size, size: Size) -> None:
-    """Refuse replicas that the data may not fit into, which would show only when the node can no longer go back."""
-    if size.replication_factor > current.replication_factor and size.disk_mib < current.disk_mib:
+def _require_no_less_room(current: Size, size: Size) -> None:
+    """Refuse nodes that the data may not fit into, which would show only when the cluster can no longer go back."""
+    if size.disk_mib < current.disk_mib or size.memory_mib < current.memory_mib:
         raise UnsupportedChange(
-            f"Each new node gets a copy of the data, so choose a size with at least {current.disk_mib:,} MiB of disk. "
-            "If the data needs less, first resize to a single node with a smaller disk.",
+            f"More partitions or replicas cannot be undone, so choose a size with at least {current.disk_mib:,} MiB of "
+            f"disk and {current.memory_mib:,} MiB of memory. If the data needs less, first resize to smaller nodes.",
             field="plan_type",
         )
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from provisioning import planner, selectors, services
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable
@@ -147,10 +148,39 @@ def test_an_older_database_does_not_stop_the_replicas(region, cluster, target):
     assert (settle(cluster, region), region.verbs()) == (("resilient", 3, 3, 1), [])
 
 
-def test_replicas_need_at_least_the_single_nodes_disk(region, cluster, target):
-    services.resize_cluster(**target, size="single-large")
+@pytest.mark.parametrize(
+    ("first", "second", "needed"),
+    [("single-large", "resilient", "20,480 MiB of disk"), ("single-4g", "resilient-6", "4,096 MiB of memory")],
+)
+def test_growth_needs_at_least_the_same_room(region, cluster, target, first, second, needed):
+    services.resize_cluster(**target, size=first)
     settle(cluster, region)
-    assert "at least 20,480 MiB" in expect_error(services.resize_cluster, **target, size="resilient").message
+    assert needed in expect_error(services.resize_cluster, **target, size=second).message
+
+
+def test_going_back_waits_for_room_and_is_final_with_a_low_disk(alice, region, cluster, target):
+    operation = services.resize_cluster(**target, size="resilient")
+    reconcile_now(cluster)
+    services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
+    region.faults["start"] = [NoCapacity("No memory.")]
+    region.clusters[cluster.pk].blocked = {0: NodeStatus.DISK_LOW}
+    reconcile_now(cluster, 4)
+
+    row = reloaded(cluster)
+    assert (row.size_id, row.previous_size_id, row.is_converting) == ("small", None, False)
+
+
+def test_nodes_that_are_all_short_of_room_restart_to_grow(alice, region):
+    cluster = create_healthy(alice, cluster_request(size="resilient"))
+    services.resize_cluster(actor=alice.actor, cluster_id=cluster.pk, size="resilient-6")
+    observed = region.observe(desired := desired_of(cluster))
+
+    def plan(**state):
+        nodes = tuple(replace(node, healthy=False, **state) for node in observed.nodes)
+        return planner.next_action(desired, replace(observed, nodes=nodes, open_partitions=3))
+
+    assert plan(has_caught_up=True) == planner.StopEngine((2,), StepKind.ROLLING_RESTART)
+    assert plan() == planner.Wait(StepKind.ROLLING_RESTART)
 
 
 def test_each_refusal_says_what_to_do(alice, region):

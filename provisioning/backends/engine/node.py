@@ -138,6 +138,7 @@ class NodeReport:
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
         partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
+        has_caught_up: as in `ObservedNode`.
     """
 
     status: NodeStatus
@@ -147,6 +148,7 @@ class NodeReport:
     attention: int | None = None
     partitions: int = 0
     open_partitions: int = 0
+    has_caught_up: bool = False
 
     def has_all_leaders(self, desired_partitions: int) -> bool:
         """Return whether all its partitions accept commands. While a cluster grows, it may run fewer than desired."""
@@ -188,6 +190,7 @@ class Node:
                 attention,
                 partitions=len(body.get("partitions", ())),
                 open_partitions=int(body.get("open_partitions", 0)),
+                has_caught_up=body["state"] == NodeStatus.SERVING,
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)

@@ -145,15 +145,17 @@ class KubernetesBackend:
         self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
 
     def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
-        """See `ClusterBackend` and `reservation`. A node that does not serve has nothing to lose, and never waits."""
+        """See `ClusterBackend` and `reservation`. A node that does not serve waits only for a growth."""
         self.check_move(desired)
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
-        pod = next((pod for node_id, pod in workload.pods.items() if node_id in node_ids and pod.is_ready), None)
+        grows = workload.grows_to(desired)
+        placed = {node_id: pod for node_id, pod in workload.pods.items() if (pod.machine if grows else pod.is_ready)}
+        pod = next((pod for node_id, pod in placed.items() if node_id in node_ids), Pod({}))
         rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
-        added = max(0, desired.size.nodes - workload.replicas) if workload.grows_to(desired) else 0
-        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered}, added) if pod else None
-        if replacement and replacement.needs_placeholder:
+        added = max(0, desired.size.nodes - len(placed)) if grows else 0
+        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered}, added)
+        if replacement.needs_placeholder:
             fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: "true"})
             if fenced and (waits_for := reservation.reserve(self._api, fenced, replacement)):
                 return waits_for

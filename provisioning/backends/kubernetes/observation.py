@@ -212,6 +212,7 @@ class Observation:
             responds=self._status(node_id) not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
             healthy=self._is_healthy(node_id),
             lacks_memory=self._status(node_id).lacks_memory,
+            has_caught_up=pod.is_ready and self._state(node_id).report.has_caught_up,
         )
 
     @property

@@ -52,7 +52,7 @@ _REFUSES_GROWTH = re.compile(r"requested: \S*(memory|(?<!limits\.)cpu)=|maximum 
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """A serving pod, the cluster's desired objects by kind, and how many further nodes must find room."""
+    """A pod or an empty one, the cluster's desired objects by kind, and how many further nodes must find room."""
 
     current: Pod
     rendered: Mapping[str, Object]
@@ -71,7 +71,8 @@ class Replacement:
     @property
     def needs_placeholder(self) -> bool:
         """Whether it needs anything that the serving pod does not leave behind."""
-        return any(self.growth) or bool(self.added_nodes) or self.template.release != self.current.release
+        has_changed = self.current.raw and (any(self.growth) or self.template.release != self.current.release)
+        return bool(self.added_nodes or has_changed)
 
     def name(self, *, is_beside: bool) -> str:
         """Return a placeholder's name, which no other change has."""
@@ -87,6 +88,9 @@ def reserve(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
         ReleaseUnavailable: the image cannot be pulled.
         ResizeFailed: a placeholder for a larger node got a machine, but did not start.
     """
+    if not replacement.current.raw:
+        _lift_limits(api, fenced, replacement)
+        return _reserve_added_nodes(api, fenced, replacement)
     waits_for = _reserve_own_room(api, fenced, replacement)
     return waits_for or (_reserve_added_nodes(api, fenced, replacement) if replacement.added_nodes else "")
 
@@ -131,7 +135,7 @@ def _reserve_added_nodes(api: Api, fenced: FencedNamespace, replacement: Replace
     if refusal and not _REFUSES_GROWTH.search(refusal):
         return ""
     if seconds < WAIT_SECONDS:
-        return "The engine keeps serving while the region finds room for the added nodes."
+        return "The cluster stays as it is while the region finds room for the added nodes."
     raise NoCapacity(
         f"The region has no room for the added nodes, with {requested_by(replacement.template)[1]} MiB each.",
         resource="quota" if refusal else "memory",

@@ -81,9 +81,9 @@ def test_a_growth_without_room_is_refused_before_anything_stops(
     with new_cluster(harness) as single:
         reconcile_fully(harness, single)
         three, pods, namespace = resized(single, LARGER), harness.pod_uids(single), harness.namespace(single)
-        # No ready pod has this id.
         with pytest.raises(ResizeFailed, match="cannot expand the volumes to 2,048 MiB"):
-            with_retries(harness.backend.reserve, three, [1], fencing_token=harness.next_token())
+            reserve(harness, three)
+        harness.backend.end_reservation(single, fencing_token=harness.next_token())
         namespace.kubectl("create", "quota", "platform", "--hard=limits.memory=1500Mi")
         monkeypatch.setattr(reservation, "WAIT_SECONDS", 2)
         with pytest.raises(NoCapacity, match="added nodes"):
@@ -91,6 +91,8 @@ def test_a_growth_without_room_is_refused_before_anything_stops(
         assert harness.pod_uids(single) == pods
 
         suspend(harness, single)
+        with pytest.raises(NoCapacity, match="added nodes"):
+            eventually(lambda: not harness.backend.reserve(three, three.node_ids, fencing_token=harness.next_token()))
         with pytest.raises(ResizeFailed):
             with_retries(harness.backend.start, three, three.node_ids, fencing_token=harness.next_token())
         assert namespace.get("statefulset/engine")["spec"]["replicas"] == 0
