@@ -29,7 +29,7 @@ def grant(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Explain support access. On POST, grant it."""
     actor.require(Permission.ORGANIZATION_UPDATE)
     form = SupportAccessForm(request.POST or None)
-    if form.is_valid() and call_service(form, partial(grant_access, actor=actor, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(grant_access, actor=actor, **form.cleaned_data)) is not None:
         messages.success(request, "Support access granted.")
         return redirect("console:organization")
     return render(request, "console/support_access.html", {"form": form}, status=status_of(form))

@@ -71,7 +71,7 @@ def plan_resize(row: Cluster, size: Size) -> ValidatedChange:
     resized.size, resized.previous_size_id = size, proven if row.was_healthy and proven != size.pk else None
     steps = planner.simulate(read.desired_of(resized, lifecycle=Lifecycle(row.lifecycle)), read.last_observed(row))
     fields = {"size": size, "previous_size_id": resized.previous_size_id, "start_attempts": 0, "start_after": None}
-    changes = {"plan_type": [row.size_id, size.pk], **layouts.growth_of(row.layout, size)}
+    changes: dict[str, Any] = {"plan_type": [row.size_id, size.pk], **layouts.growth_of(row.layout, size)}
     return ValidatedChange(OperationKind.RESIZE, fields, changes, steps)
 
 

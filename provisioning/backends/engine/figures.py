@@ -54,7 +54,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
 def _count_led(body: dict[str, Any]) -> int | None:
     if not {"partitions", "node_id"} <= body.keys():
         return None
-    return sum(partition["leader"] == body["node_id"] for partition in body["partitions"])
+    return [partition["leader"] for partition in body["partitions"]].count(body["node_id"])
 
 
 def _number(value: object) -> int | None:

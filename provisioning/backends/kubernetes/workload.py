@@ -113,7 +113,7 @@ class Workload:
             self.replicas_to_keep(desired) if replicas is None else replicas,
             retained_mib=self.retained_mib,
             requires_data=desired.requires_data or self._has_served(desired.data),
-            in_use=self._in_use() if desired.size.replication_factor > 1 else {},
+            in_use=self._in_use(desired),
         )
 
     def has_unrecorded_data(self, desired: DesiredCluster) -> bool:
@@ -129,8 +129,11 @@ class Workload:
         is_serving = any(pod.is_ready and pod.has_data(data) for pod in self.pods.values())
         return is_serving or (self.template.requires_data and self.template.has_data(data))
 
-    def _in_use(self) -> Mapping[str, int]:
+    def _in_use(self, desired: DesiredCluster) -> Mapping[str, int]:
         """Return the largest resources in use. A smaller size reaches one pod at a time, and never the volumes."""
+        if desired.size.replication_factor == 1:
+            # A lost claim is made again from the template, which keeps the size of a resize that went back.
+            return {"volumeMiB": self.template_mib} if self.template_mib else {}
         requests = [requested_by(pod) for pod in self.live_pods.values()]
         return {
             "cpuMillis": max((cpu for cpu, _ in requests), default=0),

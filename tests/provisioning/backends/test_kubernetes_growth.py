@@ -72,6 +72,7 @@ def test_volumes_grow_with_the_cluster(kubernetes: Kubernetes, tmp_path: Path) -
         assert list_volumes(harness, three) == ["3Gi"] * 3
         # Simulated pods go back at any time, as real ones do until they have all met.
         assert len(reconcile_fully(harness, single).nodes) == 1
+        assert harness.namespace(single).get("resourcequota/engine")["spec"]["hard"]["requests.storage"] == "3Gi"
 
 
 def test_a_growth_without_room_is_refused_before_anything_stops(
