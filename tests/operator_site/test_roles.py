@@ -22,7 +22,7 @@ WRITERS = {
     r"\w+/\w+/<path:object_id>/$|.*/hand-over/": (),
     "password_change/|tenants/operatortoken/": ROLES,
     ".*/actions/(resize|upgrade)/": ("fleet",),
-    ".*/actions/|provisioning/(operation|announcement)/|.*/reconcile/": ("support", "fleet"),
+    ".*/actions/|provisioning/(operation|announcement)/|.*/(reconcile|logs)/": ("support", "fleet"),
     "billing/limitexception/": ("support", "billing"),
     "billing/.": ("billing",),
     "provisioning/.": ("fleet",),
