@@ -96,7 +96,9 @@ def _measure(*fleets: SeededFleet) -> None:
         again = [MeasuredPage(page.route, page.path) for page in fleet.pages]
         read_statements(fleet.bench, fleet.reader, [*fleet.pages, *again])
         for page, other in zip(fleet.pages, again, strict=True):
-            page.statements = min(page.statements, other.statements, key=len)
+            # Django checks only a connection that it has used before.
+            both = ([sql for sql in each.statements if sql != "SELECT 1"] for each in (page, other))
+            page.statements = min(both, key=len)
 
 
 def main() -> None:
