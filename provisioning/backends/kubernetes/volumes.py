@@ -13,6 +13,7 @@ from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
 from provisioning.backends.kubernetes.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
 from provisioning.backends.kubernetes.names import ENGINE
 from provisioning.backends.kubernetes.workload import Workload, size_mib
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, ResizeFailed
 
@@ -52,8 +53,10 @@ class VolumeGrowth:
                 raise Temporary("Waiting for the quota of the larger volumes.", retry_after_seconds=2.0) from error
             if self._workload.grows_to(self._desired):
                 raise ResizeFailed(
-                    f"The region cannot expand the volumes to {self._mib:,} MiB. An operator must allow that in their "
-                    "storage class, the quotas and Flowplane’s role.",
+                    with_note(
+                        f"The region cannot expand the volumes to {self._mib:,} MiB. An operator must allow that.",
+                        "Check their storage class, the quotas and Flowplane’s role.",
+                    ),
                     internal=error.internal,
                 ) from error
             logger.warning("volumes in %s were not expanded: %s", fenced.namespace, error.internal)
