@@ -8,6 +8,7 @@ from typing import Any
 
 from provisioning.admin.rooms import format_cores, format_gib
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading
 from tenants.admin.display import badge
 
@@ -27,6 +28,7 @@ _COLUMNS: dict[str, tuple[str, Callable[[int], str]]] = {
 def describe_nodes(row: Cluster) -> dict[str, Any]:
     """Return the context of the cluster page's section on nodes."""
     reading = ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
+    is_outdated = row.lifecycle != Lifecycle.RUNNING or len(reading.nodes) != row.size.nodes
     return {
         "reading": reading,
         "node_columns": [title for title, _ in _COLUMNS.values()],
@@ -38,7 +40,7 @@ def describe_nodes(row: Cluster) -> dict[str, Any]:
                     for name, (title, show) in _COLUMNS.items()
                 ],
             )
-            for node in reading.nodes
+            for node in ([] if is_outdated else reading.nodes)
         ],
         "logs": ["\n".join(reversed(lines)) for lines in reading.logs],
         "exits": [entry | {"at": datetime.fromisoformat(entry["at"])} for entry in reversed(row.exits)],

@@ -52,8 +52,8 @@ def computed_actions() -> dict[str, list[str]]:
     def kinds(right: str) -> list[str]:
         return [audit.kind_of(model()) for model, page in admin.site._registry.items() if getattr(page, right, False)]
 
-    # Operators cause these two notices, and record them under their own actions.
-    notices = mail._NOTICES.keys() - {"identity_unlinked", "second_factor_reset"}
+    # Operators cause these notices, and record them under their own actions.
+    notices = mail._NOTICES.keys() - {"identity_unlinked", "second_factor_reset", "operator_token_created"}
     return {
         "account.{}": [f"account.{notice}" for notice in notices],
         "cluster.{}_requested": [f"cluster.{kind}_requested" for kind in OperationKind],

@@ -18,7 +18,7 @@ from billing.models import (
 )
 from billing.services.receivables import take_in_invoices
 from provisioning import services
-from provisioning.models import Announcement, Cluster
+from provisioning.models import Announcement, Channel, Cluster
 from provisioning.services import access, stale_database
 from tenants import services as tenancy
 from tenants.db_time import database_now
@@ -26,10 +26,12 @@ from tenants.models import MailKind, OperatorToken, OutgoingMail, User
 from tests.billing.invoice_rows import adjust, make_invoice
 from tests.billing.rows import NOVEMBER
 from tests.conftest import WebClient
+from tests.engine_releases import LATER_RELEASE
 from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
-from tests.provisioning.conftest import cluster_request, region
+from tests.provisioning.conftest import cluster_request, put_on_plan, region
 from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import create_healthy, reconcile_until_idle
 from tests.provisioning.rows import make_backup
 
 __all__ = ["region"]
@@ -75,3 +77,19 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     OperatorToken.objects.create(owner=alice.user, name="old", roles=[], digest="old", expires_at=database_now())
     stale_database.advance_sequence()
     return cluster
+
+
+@pytest.fixture
+def orders(alice, region):
+    put_on_plan(alice, "team")
+    Channel.objects.get(pk="stable").releases.add(LATER_RELEASE)
+    return create_healthy(alice, cluster_request())
+
+
+@pytest.fixture
+def runs(region):
+    def check(cluster):
+        reconcile_until_idle(cluster)
+        return any(node.running for node in region.clusters[cluster.pk].nodes.values())
+
+    return check

@@ -7,7 +7,6 @@ import pytest
 from django.urls import reverse
 
 from provisioning import services
-from provisioning.models import Channel
 from provisioning.services import access, orphans, sleep
 from provisioning.services.operator.actions import ACTIONS
 from tenants import mail
@@ -20,7 +19,7 @@ from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import make_credential
 from tests.operator_site.operators import act
 from tests.operator_site.pages import confirm, make_orphan
-from tests.provisioning.conftest import cluster_request, put_on_plan
+from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     OPERATOR,
     create_backup,
@@ -33,22 +32,6 @@ from tests.provisioning.helpers import (
 from tests.provisioning.rows import put_on_former_engine
 
 pytestmark = pytest.mark.django_db
-
-
-@pytest.fixture
-def orders(alice, region):
-    put_on_plan(alice, "team")
-    Channel.objects.get(pk="stable").releases.add(LATER_RELEASE)
-    return create_healthy(alice, cluster_request())
-
-
-@pytest.fixture
-def runs(region):
-    def check(cluster):
-        reconcile_until_idle(cluster)
-        return any(node.running for node in region.clusters[cluster.pk].nodes.values())
-
-    return check
 
 
 @pytest.mark.parametrize("action", ACTIONS, ids=lambda action: action.key)

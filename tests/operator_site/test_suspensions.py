@@ -7,20 +7,19 @@ from functools import partial
 import pytest
 from django.db.models.functions import Now
 
+from common.errors import Conflict
 from provisioning import services
 from provisioning.domain.enums import PauseReason
-from provisioning.models import Cluster, Region
+from provisioning.models import Cluster, ClusterReading, Region
 from provisioning.services import sleep
+from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.services import accept_invitation
 from tests.billing.budget_rows import make_calendar
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import make_credential, make_invitation, make_membership, make_person
 from tests.operator_site.operators import act
-from tests.operator_site.test_actions import orders, runs
 from tests.provisioning.helpers import create_backup, expect_error, reconcile_now, reloaded
-
-__all__ = ["orders", "runs"]
 
 pytestmark = pytest.mark.django_db
 
@@ -124,3 +123,13 @@ def test_a_suspension_records_what_it_rolls_back(alice, browser, orders, key):
     assert changes[key] == rollout.changes[key][::-1]
     assert changes.keys() - rollout.changes.keys() == {"lifecycle", "suspended_by_operator"}
     assert browser(alice).get("/audit").status_code == 200
+
+
+def test_a_suspension_is_not_repeated_and_shows_no_serving_node(site, alice, orders):
+    ClusterReading.objects.create(cluster=orders, nodes=[{"status": "serving"}])
+    assert "Node 0" in site.get(page_of(orders)).text
+    for key, row in (("cluster_suspend", orders), ("organization_suspend", alice.organization)):
+        act(key, row)
+        with pytest.raises(Conflict, match="already suspended"):
+            act(key, row)
+    assert "Node 0" not in site.get(page_of(orders)).text

@@ -30,6 +30,8 @@ def suspend_cluster(run: ActionRun, row: Cluster) -> None:
         raise Unmanaged.of(row.release_id)
     if row.drill_of_id:
         raise TemporaryCluster("This is a temporary copy for a restore test. Cancel its operation instead.")
+    if row.suspension_reason == run.reason:
+        raise Conflict("This cluster is already suspended for that reason.")
     row.suspension_reason = run.reason
     row.save(update_fields=["suspension_reason"])
     set_audience_suspended(row.audience_id, is_suspended=True)
@@ -49,6 +51,8 @@ def lift_cluster(run: ActionRun, row: Cluster) -> None:
 
 def suspend_organization(run: ActionRun, organization: Organization) -> None:
     """Stop a locked organization's clusters, and refuse its tokens and changes. A repeat replaces the reason."""
+    if organization.suspension_reason == run.reason:
+        raise Conflict("This organization is already suspended for that reason.")
     for row in _set_suspension(organization, run.reason):
         _stop_if_running(run, row)
     owners = Membership.objects.filter(role=Role.OWNER)
