@@ -66,7 +66,7 @@ class PriceBook(models.Model):
         ]
 
     def __str__(self) -> str:
-        owner = f" for {self.organization}" if self.organization_id else ""
+        owner = f" for {self.organization.name}" if self.organization else ""
         return f"{self.plan} {self.currency}{owner}, {f'version {self.version}' if self.version else 'draft'}"
 
 
