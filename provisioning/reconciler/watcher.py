@@ -10,7 +10,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Iterable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from typing import TypeVar
 
@@ -33,22 +33,24 @@ REPORT_EVERY_SECONDS = 5.0
 
 # The retry delay during a database outage. The outage is logged once, and no event from the region is lost.
 OUTAGE_RETRY_SECONDS = 2.0
+# The thread that has logged an outage holds this until it ends.
+_outage_report = threading.Lock()
 
 
 def retry_during_outage(query: Callable[[], Result], *, pause: Callable[[float], object] = time.sleep) -> Result:
     """Retry a query for as long as the database is unavailable. Exiting would not bring it back."""
-    is_logged = False
-    while True:
-        close_old_connections()
-        try:
-            return query()
-        except Exception as error:
-            if not is_unavailable(error):
-                raise
-            if not is_logged:
-                logger.warning("database unavailable; the watch is waiting for it")
-            is_logged = True
-        pause(OUTAGE_RETRY_SECONDS)
+    with ExitStack() as stack:
+        while True:
+            close_old_connections()
+            try:
+                return query()
+            except Exception as error:
+                if not is_unavailable(error):
+                    raise
+                if _outage_report.acquire(blocking=False):
+                    stack.callback(_outage_report.release)
+                    logger.warning("database unavailable; the watch is waiting for it")
+            pause(OUTAGE_RETRY_SECONDS)
 
 
 class _RetiredError(Exception):

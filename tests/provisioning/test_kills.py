@@ -22,6 +22,7 @@ from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.enums import OperationState
 from provisioning.domain.former import FormerEngine
+from provisioning.domain.operator_notes import TEAM_TEXTS, with_note
 from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
@@ -364,7 +365,8 @@ def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
         # A restore test is finished before its copy is deleted, which is a separate operation.
         failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else operation
         state, code, message = status_of(failed)
-        assert (state, code, message.partition(".")[0]) == (OperationState.FAILED, "stalled", "It cannot be done"), verb
+        assert (state, code) == (OperationState.FAILED, "stalled"), verb
+        assert message.startswith(with_note(TEAM_TEXTS["stalled"], "It cannot be done.")), verb
         with harness.region.opened() as region:
             region.faults.clear()
         assert read.operation(harness.person.actor, failed.pk).can_retry == (verb not in rolled_back), verb
@@ -382,7 +384,7 @@ def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
 
 
 def status_of(operation: Operation) -> tuple[str, str, str]:
-    """Return the operation's state and error, as users see them."""
+    """Return the operation's state and error, as operators see them."""
     operation.refresh_from_db()
     return operation.state, operation.error_code, operation.error_message
 

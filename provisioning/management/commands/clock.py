@@ -53,6 +53,9 @@ REVENUE_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
+# All tasks fail in an outage, and one line for each tick is enough.
+_has_logged_outage = threading.Event()
+
 
 class Command(BaseCommand):
     """Run until stopped."""
@@ -96,6 +99,7 @@ class Command(BaseCommand):
         ]
         due = [0.0] * len(tasks)
         while not stop.is_set():
+            _has_logged_outage.clear()
             for index, (interval, task) in enumerate(tasks):
                 if stop.is_set():  # the supervisor will not wait for all remaining tasks
                     break
@@ -163,8 +167,9 @@ def _run_task(task: Callable[[], object]) -> None:
     try:
         task()
     except Exception as error:  # error boundary: one failing task must not stop the process
-        if is_unavailable(error):
+        if not is_unavailable(error):
+            logger.exception("periodic task failed")
+        elif not _has_logged_outage.is_set():
+            _has_logged_outage.set()
             # No traceback, because an outage may last for hours.
             logger.warning("periodic task failed, database unavailable: %s", " ".join(str(error).split()))
-        else:
-            logger.exception("periodic task failed")
