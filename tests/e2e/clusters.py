@@ -102,8 +102,14 @@ def run_periodic_tasks(stack):
 
 
 def await_cleanup(stack, is_done):
+    def probe():
+        try:
+            return is_done() or None
+        except FileNotFoundError:  # the cleanup has deleted a folder while it was listed
+            return None
+
     run_periodic_tasks(stack)
-    wait_for(lambda: is_done() or None, seconds=120, what="The cleanup of the store")
+    wait_for(probe, seconds=120, what="The cleanup of the store")
 
 
 @contextmanager

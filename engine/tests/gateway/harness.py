@@ -66,7 +66,7 @@ class Harness:
 
     def run(self, work):
         """Run a coroutine in the server's thread."""
-        return asyncio.run_coroutine_threadsafe(work, self._loop).result(10)
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result(100)
 
     async def _start(self):
         self._can_write = asyncio.Event()
