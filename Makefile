@@ -187,7 +187,8 @@ chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
 
 chaos-nodes: setup-development
-	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py $(ARGS)
+	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py \
+		tests/e2e/test_growth.py $(ARGS)
 
 chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)

@@ -147,6 +147,7 @@ def test_upgrades_keep_the_generated_secret_the_layout_and_one_timeline(installa
     assert namespace.get("secret/cluster-secret")["data"] == secret
 
 
+@pytest.mark.chaos
 def test_a_single_node_grows_only_by_the_documented_steps(installation: Installation) -> None:
     """Without them, the two new pods would form a majority with an empty log, behind the same address."""
     namespace, single = installation.namespace, dict.fromkeys(THREE_NODES, 1)
