@@ -1,4 +1,8 @@
-"""Projects usage to the end of a month, and prices it. docs/billing/budgets.md has the method and its error."""
+"""Projects usage to the end of a month, and prices it. docs/billing/budgets.md has the method's error.
+
+A cluster that ran part of the day on two of the last seven days repeats its last week. Instances continue at last
+week's sum, spread over the weekdays as in the last four weeks, from a cluster's first whole day on.
+"""
 
 from __future__ import annotations
 

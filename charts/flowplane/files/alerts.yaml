@@ -1,4 +1,4 @@
-# Alerts for the table in docs/runbook.md. List this file in Prometheus' rule_files, or set the chart's
+# Alerts, explained in docs/runbook.md. List this file in Prometheus' rule_files, or set the chart's
 # monitoring.prometheusRule.enabled. Every web process reports the whole fleet, so the rules take max(), never sum().
 # The annotation `concern` names the rule's tile and filter on the operator site.
 groups:
