@@ -102,7 +102,7 @@ class Environment:
     def web_address(self, name: str) -> str:
         """Return an http or https URL without a trailing slash."""
         expected = "an address such as https://flowplane.example"
-        return self._parse(name, None, str, expected, _is_web_address).rstrip("/")
+        return self._parse(name, None, str, expected, is_web_address).rstrip("/")
 
     def optional_web_address(self, name: str) -> str | None:
         """Return such a URL, or None when the variable is not set."""
@@ -115,7 +115,7 @@ class Environment:
             return tuple(address.strip().rstrip("/") for address in text.split(",") if address.strip())
 
         expected = "addresses such as https://flowplane.example, separated by commas"
-        return self._parse(name, "", parse, expected, lambda addresses: all(map(_is_web_address, addresses)))
+        return self._parse(name, "", parse, expected, lambda addresses: all(map(is_web_address, addresses)))
 
     def networks(self, name: str) -> tuple[IPv4Network | IPv6Network, ...]:
         """Parse IP addresses or networks, separated by commas or spaces. Return () if the variable is not set."""
@@ -179,9 +179,13 @@ class Environment:
         raise ImproperlyConfigured(f"{PREFIX}{name} is “{text}”, but must be {expected}.")
 
 
-def _is_web_address(text: str) -> bool:
-    parts = urlsplit(text)
-    has_port = parts.port is None or parts.port > 0  # raises ValueError for an invalid port
+def is_web_address(text: str) -> bool:
+    """Return whether this is an http or https URL without a user, query or fragment."""
+    try:
+        parts = urlsplit(text)
+        has_port = parts.port is None or parts.port > 0
+    except ValueError:
+        return False
     is_bare = not parts.query and not parts.fragment and not parts.username
     return text.startswith(("http://", "https://")) and bool(parts.hostname) and has_port and is_bare
 

@@ -9,6 +9,7 @@ from typing import Any
 from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
+from config.connections.stores import read_region_stores
 from config.env import Environment
 from config.sign_in import read_sign_in_settings
 from provisioning.domain.enums import (
@@ -308,6 +309,7 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
     "secret_key": _store["BACKUP_S3_SECRET_KEY"],
     "path_style": _is_path_style,
 }
+REGION_STORES, SECOND_SITES = read_region_stores(env.text("REGION_STORES", ""), BACKUP_STORE)
 FREE_ORGANIZATIONS = env.number("FREE_ORGANIZATIONS", 3)
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import cache
-from typing import assert_never
+from typing import Any, assert_never
 
 from django.conf import settings
 from django.utils.module_loading import import_string
@@ -48,7 +48,7 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
             memory_budget_mib=settings.ENGINE_MEMORY_MIB,
             log_server_program=settings.ENGINE_LOG_SERVER_PROGRAM,
             private_networks=tuple(map(str, settings.ENGINE_PRIVATE_NETWORKS)),
-            store=_store(),
+            store=store_of(region_slug),
         )
     )
 
@@ -70,7 +70,7 @@ def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
             values=read_values(settings.REGION_VALUES_DIR and settings.REGION_VALUES_DIR / f"{region_slug}.yaml"),
             endpoint_port=settings.EDGE_PORT,
             checks_edge=settings.EDGE_CHECK,
-            store=_store(),
+            store=store_of(region_slug),
             budget=_budget(max(1, settings.REGION_REQUESTS_PER_SECOND)),
         )
     )
@@ -80,8 +80,23 @@ def _budget(per_second: int) -> RequestBudget:
     return RequestBudget(per_second, burst=2 * per_second)
 
 
-def _store() -> BackupStore | None:
-    return BackupStore(**settings.BACKUP_STORE, master_keys=settings.MASTER_KEYS) if settings.BACKUP_STORE else None
+def store_of(region_slug: str) -> BackupStore | None:
+    """Return the store with the backups and archives of a region's clusters: its own, or else the shared one."""
+    return _build_store(settings.REGION_STORES.get(region_slug)) or shared_store()
+
+
+def shared_store() -> BackupStore | None:
+    """Return the store of the regions that have none of their own."""
+    return _build_store(settings.BACKUP_STORE)
+
+
+def second_site_of(region_slug: str) -> BackupStore | None:
+    """Return the store with a copy of a region's store. It lacks the clusters whose required labels it lacks."""
+    return _build_store(settings.SECOND_SITES.get(region_slug))
+
+
+def _build_store(values: Mapping[str, Any] | None) -> BackupStore | None:
+    return BackupStore(**values, master_keys=settings.MASTER_KEYS) if values else None
 
 
 # Backend factories, by `Region.backend`.

@@ -6,10 +6,9 @@ from collections.abc import Iterable
 from dataclasses import replace
 from datetime import datetime
 
-from django.conf import settings
 from django.db.models import Count, OuterRef, Q, Subquery
 
-from provisioning import conditions, policy
+from provisioning import conditions, executor, policy
 from provisioning.domain.enums import (
     OPEN_STATES,
     BackupState,
@@ -67,7 +66,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         is_temporary=row.drill_of_id is not None,
         is_archiving=row.archive_days > 0,
         is_growing=row.is_converting or row.awaits_growth,
-        has_store=bool(settings.BACKUP_STORE),
+        has_store=executor.store_of(row.region_id) is not None,
         operation=OperationKind(operation_kind) if operation_kind else None,
         former_engine=former if has_former_engine else None,
     )

@@ -14,7 +14,7 @@ from django.db.models import Count, Max, Model, Q
 from billing import entitlements
 from billing.selectors.arrears import refuse_if_in_arrears
 from common.errors import NotFound
-from provisioning import planner, policy
+from provisioning import executor, planner, policy
 from provisioning import selectors as read
 from provisioning.domain import layouts
 from provisioning.domain.enums import (
@@ -112,7 +112,9 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
 
 def _initial_archive_days(row: Cluster, requested: int | None) -> int:
     advice = "Choose a later release, or upgrade the cluster first."
-    refusal = policy.archiving_refusal(row.release.pk, has_store=bool(settings.BACKUP_STORE), advice=advice)
+    refusal = policy.archiving_refusal(
+        row.release.pk, has_store=executor.store_of(row.region_id) is not None, advice=advice
+    )
     if requested is None:
         return policy.DEFAULT_ARCHIVE_DAYS if row.stage == Stage.PROD and refusal is None else 0
     require_bounds("archive_days", requested)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from uuid import UUID
 
-from provisioning.backends.engine.bucket import Bucket, Version
+from provisioning.backends.engine.bucket import PART_BYTES, Bucket, Version
 from provisioning.backends.engine.manifests import COUNTED, EPOCH, MILLISECOND
 from tests.engine_releases import CURRENT_RELEASE
 
@@ -33,6 +33,9 @@ class FakeBucket:
                 self._request()
             yield key
 
+    def sizes(self, prefix: str, *, after: str = "") -> Iterator[tuple[str, int]]:
+        return ((key, len(self.objects.get(key, b""))) for key in self.keys(prefix) if key > after)
+
     def versions(self, prefix: str) -> Iterator[Version]:
         for key in self.keys(prefix):
             yield Version(key, modified_at=self.modified_at.get(key), size_bytes=len(self.objects.get(key, b"")))
@@ -42,13 +45,17 @@ class FakeBucket:
         rests = (key.removeprefix(prefix) for key in self.objects if key.startswith(prefix))
         return sorted({rest.partition("/")[0] for rest in rests if "/" in rest})
 
-    def read(self, key: str, *, max_bytes: int) -> bytes | None:
+    def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         self._request()
-        return self.objects[key][:max_bytes] if key in self.objects else None
+        return self.objects[key][offset : offset + max_bytes] if key in self.objects else None
 
     def write(self, key: str, content: bytes) -> None:
         self._request()
         self.objects[key], self.modified_at[key] = content, datetime.now(UTC)
+
+    def write_parts(self, key: str, size: int, read_part: Callable[[int], bytes], is_late: Callable[[], bool]) -> bool:
+        self.write(key, b"".join(map(read_part, range(0, size, PART_BYTES))))
+        return True
 
     def delete(self, versions: Sequence[Version]) -> None:
         if versions:

@@ -331,9 +331,10 @@ def test_each_cluster_gets_relocation_instructions(
     services.drill_backup(actor=team.actor, backup_id=backup.pk)
     services.request_deletion(actor=team.actor, cluster_id=deleting.pk)
     services.suspend_cluster(actor=team.actor, cluster_id=suspended.pk)
+    store = settings.BACKUP_STORE
     monkeypatch.setattr(settings, "BACKUP_STORE", {})
     assert "no backup store" in relocation_instructions()["plain"]
-    monkeypatch.setattr(settings, "BACKUP_STORE", {"bucket": "ours"})
+    monkeypatch.setattr(settings, "BACKUP_STORE", store)
     assert relocation_instructions()["plain"].startswith("It cannot be moved until another region accepts new")
     make_region("berlin")
     with CaptureQueriesContext(connection) as queries:

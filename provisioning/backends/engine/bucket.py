@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Protocol
 
 # Keeps each backend call short.
 MAX_REMOVALS = 500
+# S3 allows 10,000 parts, so an object may have 78 GiB.
+PART_BYTES = 8 * 2**20
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +30,9 @@ class Bucket(Protocol):
     def keys(self, prefix: str) -> Iterator[str]:
         """Yield the keys of the readable objects under a prefix, in any order. One request per thousand."""
 
+    def sizes(self, prefix: str, *, after: str = "") -> Iterator[tuple[str, int]]:
+        """Yield the keys that sort after `after` as `keys` does, each with its size."""
+
     def versions(self, prefix: str) -> Iterator[Version]:
         """Yield everything under a prefix, including old versions and delete markers. One request per thousand."""
 
@@ -37,11 +42,17 @@ class Bucket(Protocol):
         `with_versions` includes the folders that hold only old versions and delete markers.
         """
 
-    def read(self, key: str, *, max_bytes: int) -> bytes | None:
-        """Return at most the first `max_bytes` of an object, or None if there is no such object."""
+    def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
+        """Return at most `max_bytes` of an object from `offset` on, or None if there is no such object."""
 
     def write(self, key: str, content: bytes) -> None:
         """Store an object."""
+
+    def write_parts(self, key: str, size: int, read_part: Callable[[int], bytes], is_late: Callable[[], bool]) -> bool:
+        """Store a large object that never changes. `read_part` takes an offset, and returns up to `PART_BYTES`.
+
+        Return False if it has stopped because it is late. The next call then continues the upload.
+        """
 
     def delete(self, versions: Sequence[Version]) -> None:
         """Delete these versions permanently.

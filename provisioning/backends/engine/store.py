@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -24,7 +24,7 @@ import urllib3
 from urllib3.exceptions import HTTPError, SSLError
 
 from common.errors import ControlPlaneError, Permanent, Temporary
-from provisioning.backends.engine.bucket import MAX_REMOVALS, Version
+from provisioning.backends.engine.bucket import MAX_REMOVALS, PART_BYTES, Version
 from provisioning.backends.engine.names import parse_id
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
@@ -34,6 +34,7 @@ from provisioning.domain.spec import BackupRef
 if TYPE_CHECKING:
     from minio import Minio
     from minio.datatypes import Object
+    from minio.helpers import DictType
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
 # A request to a hanging store must not outlast the 20 s reconcile lease, or hold up a web request.
@@ -74,6 +75,7 @@ class BackupStore:
         endpoint: address such as "https://s3.example:9000", without a path.
         path_style: True if the bucket is named in the path instead of the host name.
         master_keys: what the keys for sealing settings in the store are derived from.
+        labels: where a second site is, in the terms of regions' labels.
     """
 
     endpoint: str
@@ -83,10 +85,19 @@ class BackupStore:
     secret_key: str = field(repr=False)
     path_style: bool = True
     master_keys: tuple[str, ...] = field(default=(), repr=False)
+    labels: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         # The setting accepts a path. S3 has no use for one, and an engine would refuse to start with it.
         object.__setattr__(self, "endpoint", urlsplit(self.endpoint)._replace(path="").geturl())
+        object.__setattr__(self, "labels", tuple(self.labels))
+
+    @property
+    def location(self) -> str:
+        """The bucket's address. It is equal for two stores that are the same bucket, and has no secret."""
+        address = urlsplit(self.endpoint)
+        host = address.netloc.lower().removesuffix(":443" if address.scheme == "https" else ":80")
+        return f"{host}/{self.bucket}"
 
 
 class NoBackupStore(Permanent):
@@ -143,6 +154,12 @@ class StoreClient:
         """See `Bucket`."""
         return (entry.object_name or "" for entry in self._list(prefix, recursive=True, with_versions=False))
 
+    def sizes(self, prefix: str, *, after: str = "") -> Iterator[tuple[str, int]]:
+        """See `Bucket`."""
+        for entry in self._list(prefix, recursive=True, with_versions=False, after=after):
+            if (key := entry.object_name or "") > after and not key.endswith("/"):
+                yield key, entry.size or 0
+
     def versions(self, prefix: str) -> Iterator[Version]:
         """See `Bucket`."""
         for entry in self._list(prefix, recursive=True, with_versions=self._lists_versions):
@@ -156,29 +173,44 @@ class StoreClient:
         names = {(entry.object_name or "").removeprefix(prefix) for entry in entries}
         return sorted(name.removesuffix("/") for name in names if name.endswith("/"))
 
-    def read(self, key: str, *, max_bytes: int) -> bytes | None:
+    def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         """See `Bucket`."""
         with _translate_errors():
             try:
-                response = self._client.get_object(self._settings.bucket, key)
+                response = self._client.get_object(self._settings.bucket, key, offset, offset and max_bytes)
             except Exception as error:
                 if _status_of(error) == "404" and getattr(error, "code", "") != "NoSuchBucket":
                     return None
                 raise
             try:
-                content = response.read(max_bytes)
+                # A store may declare a gzip file's encoding.
+                content = response.read(max_bytes, decode_content=False)
                 # A broken connection must not look like a damaged object. Reading on reveals it.
-                return content if len(content) == max_bytes else content + response.read(1)
+                return content if len(content) == max_bytes else content + response.read(1, decode_content=False)
             finally:
                 response.close()
                 response.release_conn()
 
     def write(self, key: str, content: bytes) -> None:
         """See `Bucket`."""
-        # A bucket with Object Lock requires the sum.
-        digest = base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()
         with _translate_errors():
-            self._client._put_object(self._settings.bucket, key, content, {"Content-MD5": digest})
+            self._client._put_object(self._settings.bucket, key, content, _checksum_of(content))
+
+    def write_parts(self, key: str, size: int, read_part: Callable[[int], bytes], is_late: Callable[[], bool]) -> bool:
+        """See `Bucket`. An upload that could not be found again is finished, however late it is."""
+        from minio.datatypes import Part
+
+        client, bucket = self._client, self._settings.bucket
+        with _translate_errors():
+            upload_id, tags = self._find_upload(key) or (client._create_multipart_upload(bucket, key, {}), {})
+            for number, offset in enumerate(range(0, size, PART_BYTES), 1):
+                if number not in tags:
+                    part = read_part(offset)
+                    tags[number] = client._upload_part(bucket, key, part, _checksum_of(part), upload_id, number)
+                    if offset + PART_BYTES < size and is_late() and self._find_upload(key) == (upload_id, tags):
+                        return False
+            client._complete_multipart_upload(bucket, key, upload_id, [Part(*pair) for pair in sorted(tags.items())])
+        return True
 
     def delete(self, versions: Sequence[Version]) -> None:
         """See `Bucket`. Delete markers go last: without its marker, a version that stays would be readable again."""
@@ -208,6 +240,20 @@ class StoreClient:
                     self._abort_upload(upload.object_name, upload.upload_id or "")
                 if not (uploads and page.is_truncated):
                     return
+
+    def _find_upload(self, key: str) -> tuple[str, dict[int, str]] | None:
+        """Return an unfinished upload's id and the tags of its whole parts. None also if the store does not tell."""
+        try:
+            uploads = self._client._list_multipart_uploads(self._settings.bucket, prefix=key).uploads
+            if not (upload_id := next((it.upload_id for it in uploads if it.object_name == key), None)):
+                return None
+            page = self._client._list_parts(self._settings.bucket, key, upload_id)
+        except Exception as error:
+            if _status_of(error) in ("403", "404", *UNSUPPORTED_STATUSES):
+                return None
+            raise
+        tags = {int(part.part_number): part.etag for part in page.parts if part.size == PART_BYTES}
+        return None if page.is_truncated else (upload_id, tags)
 
     def _abort_upload(self, key: str, upload_id: str) -> None:
         try:
@@ -317,11 +363,15 @@ class StoreClient:
             client.enable_virtual_style_endpoint()  # type: ignore[no-untyped-call]
         return client
 
-    def _list(self, prefix: str, *, recursive: bool, with_versions: bool) -> Iterator[Object]:
+    def _list(self, prefix: str, *, recursive: bool, with_versions: bool, after: str = "") -> Iterator[Object]:
         with _translate_errors():
             try:
                 yield from self._client.list_objects(
-                    self._settings.bucket, prefix=prefix, recursive=recursive, include_version=with_versions
+                    self._settings.bucket,
+                    prefix=prefix,
+                    recursive=recursive,
+                    include_version=with_versions,
+                    start_after=after or None,
                 )
             except Exception as error:
                 if with_versions and _is_denied(error):
@@ -337,6 +387,11 @@ def _translate_errors() -> Iterator[None]:
         yield
     except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError, ParseError) as error:
         raise Temporary(_explain(error), internal=repr(error)[:500]) from error
+
+
+def _checksum_of(content: bytes) -> DictType:
+    """A bucket with Object Lock requires this header."""
+    return {"Content-MD5": base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()}
 
 
 def _is_denied(error: Exception) -> bool:

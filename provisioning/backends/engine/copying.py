@@ -1,0 +1,165 @@
+"""Copy a cluster's objects from one store to another.
+
+Erasures go first, then segments, and last what refers to them. So all that the target offers can be restored, wherever
+a copy is cut off. A call stops `seconds` after its first write, and the next one goes on from what the target has.
+The object CLUSTER/owner belongs to its store, and is never copied.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from uuid import UUID
+
+from provisioning.backends.engine.bucket import PART_BYTES, Bucket
+from provisioning.backends.engine.manifests import (
+    MAX_MANIFEST_BYTES,
+    DamagedManifest,
+    Manifest,
+    damaged,
+    parse_manifest,
+    parse_point,
+    parse_segment,
+)
+from provisioning.domain.spec import BackupRef
+
+PARALLEL_COPIES = 4
+# As much as an engine reads.
+MAX_ERASURES_BYTES = 64 * 2**20
+ERASURES = "erasures/sealed"
+MANIFEST = "/manifest.json"
+
+
+def copy_backup(source: Bucket, target: Bucket, backup: BackupRef, *, seconds: float) -> bool:
+    """Copy one backup with all that it needs. Return True once the target has it.
+
+    Raises:
+        DamagedManifest: the source lacks the backup or a part of it.
+        Temporary: a store has failed.
+    """
+    copy = FolderCopy(source, target, backup.cluster_id, seconds)
+    with suppress(CopyUnfinished):
+        copy.copy_erasures()
+        copy.copy_backup(backup.number)
+        return True
+    return False
+
+
+def copy_cluster(source: Bucket, target: Bucket, cluster_id: UUID, *, seconds: float) -> bool:
+    """Copy a cluster's folder. Return True once the target has all that the source had when the call began.
+
+    That last call lists the whole folder in both stores. Raises `Temporary` if a store fails.
+    """
+    copy = FolderCopy(source, target, cluster_id, seconds)
+    with suppress(CopyUnfinished):
+        copy.copy_erasures()
+        copy.copy_data()
+        return True
+    return False
+
+
+class CopyUnfinished(Exception):
+    """The time is up, or a listed object has changed. Another call goes on."""
+
+
+class FolderCopy:
+    """One call's work on a cluster's folder. The methods raise `CopyUnfinished`, and what `Bucket` raises."""
+
+    def __init__(self, source: Bucket, target: Bucket, cluster_id: UUID, seconds: float) -> None:
+        self._source, self._target, self._prefix = source, target, f"{cluster_id}/"
+        self._seconds = seconds
+        self._deadline: float | None = None
+
+    def copy_erasures(self) -> None:
+        """Copy the only object that an engine overwrites."""
+        key = self._prefix + ERASURES
+        content = self._source.read(key, max_bytes=MAX_ERASURES_BYTES)
+        if content is not None and content != self._target.read(key, max_bytes=MAX_ERASURES_BYTES):
+            self._target.write(key, content)
+
+    def copy_backup(self, number: int) -> None:
+        """Copy a backup's segments or own files, and then its manifest."""
+        name = f"backup {number}"
+        content = self._source.read(f"{self._prefix}1/{number}{MANIFEST}", max_bytes=MAX_MANIFEST_BYTES + 1)
+        if content is None:
+            raise damaged(name, "it is missing")
+        if (manifest := parse_manifest(content, of=name)) and not self._copy_segments(manifest):
+            raise damaged(name, "a segment is missing")
+        self._copy_manifests_last(self._find_missing(f"1/{number}/"))
+
+    def copy_data(self) -> None:
+        """Copy all but the erasures."""
+        top = self._source.folders(self._prefix)
+        for name in top:
+            if name not in ("points", "archive", "erasures"):
+                self.copy_backups(name)
+        if "points" in top:
+            present = set(self._target.folders(f"{self._prefix}points/"))
+            # The newest matter most. Days that are probably complete come last, so that most calls never list them.
+            days = reversed(self._source.folders(f"{self._prefix}points/"))
+            for day in sorted(days, key=present.__contains__):
+                points = self._find_missing(f"points/{day}/")
+                self._copy_chains({point.chain for key in points if (point := parse_point(key))})
+                self._copy(points)
+        if "archive" in top:
+            self._copy_chains(self._source.folders(f"{self._prefix}archive/"))
+
+    def copy_backups(self, partition: str = "1") -> None:
+        """Copy all backups. A damaged one is copied as it is, so that it does not hold up the others."""
+        missing = self._find_missing(f"{partition}/")
+        for folder in sorted({key.rpartition("/")[0] for key in missing}, reverse=True):
+            if folder + MANIFEST in missing and (manifest := self._read_manifest(folder + MANIFEST)):
+                self._copy_segments(manifest)
+            self._copy_manifests_last({key: size for key, size in missing.items() if key.rpartition("/")[0] == folder})
+
+    def _read_manifest(self, key: str) -> Manifest | None:
+        with suppress(DamagedManifest):
+            return parse_manifest(self._source.read(key, max_bytes=MAX_MANIFEST_BYTES + 1) or b"", of="a backup")
+        return None
+
+    def _copy_segments(self, manifest: Manifest) -> bool:
+        """Copy the segments that a manifest needs. Return whether the source has them all."""
+        folder = f"{self._prefix}archive/{manifest.chain}/"
+        sizes = dict(self._source.sizes(folder))
+        numbers = {key: found[1] for key in sizes if (found := parse_segment(key)) and found[1] < manifest.segments}
+        self._copy(dict({(key, sizes[key]) for key in numbers} - set(self._target.sizes(folder))))
+        return len(set(numbers.values())) == manifest.segments
+
+    def _copy_chains(self, chains: Iterable[str]) -> None:
+        for chain in chains:
+            self._copy(self._find_missing(f"archive/{chain}/"))
+
+    def _copy_manifests_last(self, sizes: Mapping[str, int]) -> None:
+        for is_manifest in (False, True):
+            self._copy({key: size for key, size in sizes.items() if key.endswith(MANIFEST) == is_manifest})
+
+    def _find_missing(self, path: str) -> dict[str, int]:
+        """An object of another size counts as missing: some stores keep the start of a broken upload."""
+        found = set(self._source.sizes(self._prefix + path))
+        return dict(found - set(self._target.sizes(self._prefix + path))) if found else {}
+
+    def _copy(self, sizes: Mapping[str, int]) -> None:
+        keys = sorted(sizes)
+        with ThreadPoolExecutor(PARALLEL_COPIES) as pool:
+            for start in range(0, len(keys), PARALLEL_COPIES):
+                if self._is_late():
+                    raise CopyUnfinished
+                self._deadline = self._deadline or time.monotonic() + self._seconds
+                list(pool.map(lambda key: self._copy_object(key, sizes[key]), keys[start : start + PARALLEL_COPIES]))
+
+    def _copy_object(self, key: str, size: int) -> None:
+        def read_part(offset: int) -> bytes:
+            part = self._source.read(key, max_bytes=PART_BYTES, offset=offset)
+            if part is None or len(part) != min(PART_BYTES, size - offset):
+                raise CopyUnfinished
+            return part
+
+        if size <= PART_BYTES:
+            self._target.write(key, read_part(0))
+        elif not self._target.write_parts(key, size, read_part, self._is_late):
+            raise CopyUnfinished
+
+    def _is_late(self) -> bool:
+        return self._deadline is not None and time.monotonic() >= self._deadline

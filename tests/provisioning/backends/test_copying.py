@@ -1,0 +1,56 @@
+"""A copy between stores can be cut off anywhere, and the target never offers what it cannot restore."""
+
+import os
+from datetime import UTC, datetime, timedelta
+from uuid import uuid4
+
+import pytest
+
+from provisioning.backends.engine.bucket import PART_BYTES
+from provisioning.backends.engine.copying import copy_backup, copy_cluster
+from provisioning.backends.engine.manifests import DamagedManifest, parse_manifest
+from provisioning.backends.engine.store import StoreClient
+from provisioning.domain.spec import BackupRef
+from tests.provisioning.fake_bucket import FakeBucket, chain_of, manifest_of, segment_key, write_point
+
+ID, NOW = uuid4(), datetime(2026, 5, 5, 12, tzinfo=UTC)
+SINCE = NOW - timedelta(days=3)
+
+
+@pytest.fixture
+def source():
+    bucket = FakeBucket({f"{ID}/owner": b"1", f"{ID}/erasures/sealed": b"one"})
+    for day in range(3):
+        write_point(bucket, ID, NOW - timedelta(days=day), since=SINCE, segments=9 - day)
+    bucket.write(f"{ID}/1/7/manifest.json", manifest_of(NOW, since=SINCE, segments=2))
+    return bucket
+
+
+def test_every_step_of_a_copy_can_be_restored(source):
+    target = FakeBucket()
+    for _ in range(20):
+        is_complete = copy_cluster(source, target, ID, seconds=0)
+        for key, content in target.objects.items():
+            if key.endswith(".json") and (manifest := parse_manifest(content, of=key)):
+                assert {segment_key(ID, manifest.chain, n) for n in range(manifest.segments)} <= target.objects.keys()
+        assert is_complete == (source.objects.keys() - target.objects.keys() == {f"{ID}/owner"})
+    assert is_complete
+
+
+def test_a_backup_takes_only_its_segments_and_the_latest_erasures(source):
+    target = FakeBucket({f"{ID}/erasures/sealed": b"old"})
+    assert copy_backup(source, target, BackupRef(ID, 7), seconds=60)
+    assert (len(target.objects), target.objects[f"{ID}/erasures/sealed"]) == (4, b"one")
+    del source.objects[segment_key(ID, chain_of(SINCE), 0)]
+    for number in (7, 8):
+        with pytest.raises(DamagedManifest, match="is missing"):
+            copy_backup(source, FakeBucket(), BackupRef(ID, number), seconds=60)
+
+
+def test_a_large_segment_is_continued_in_a_real_store(backup_store):
+    key, real, back = segment_key(ID, chain_of(NOW), 0), StoreClient(backup_store), FakeBucket()
+    real.ensure_bucket()
+    source = FakeBucket({key: os.urandom(2 * PART_BYTES + 5)})
+    assert [copy_cluster(source, real, ID, seconds=0) for _ in range(3)] == [False, False, True]
+    assert copy_cluster(real, back, ID, seconds=60)
+    assert back.objects == source.objects
