@@ -63,6 +63,8 @@ SENTENCES: dict[str, str] = {
     "cluster.resume_requested": "Asked to resume a cluster",
     "cluster.revoke_access_requested": "Asked to revoke a cluster’s access tokens",
     "cluster.set_archive_requested": "Asked to turn point-in-time recovery on or off",
+    "cluster.maintenance_postponed": "Postponed a cluster’s maintenance",
+    "cluster.maintenance_window_changed": "Changed a cluster’s maintenance window",
     "cluster.sleep_calendar_removed": "Removed a cluster’s sleep calendar",
     "cluster.sleep_calendar_saved": "Set a cluster’s sleep calendar",
     "cluster.start_new_engine_requested": "Asked to start a cluster on the new engine",

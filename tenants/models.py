@@ -322,6 +322,7 @@ class MailKind(models.TextChoices):
     SECURITY_NOTICE = "security_notice"
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
+    MAINTENANCE = "maintenance"
     BUDGET_THRESHOLD = "budget_threshold"
     INVOICE_ISSUED = "invoice_issued"
     INVOICE_OVERDUE = "invoice_overdue"

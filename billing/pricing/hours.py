@@ -47,11 +47,19 @@ class WeeklyHours:
         """Return the pause that contains `now`, or else the next one. `share_paused` must be above 0."""
         return self.list_pauses(now, now + _MARGIN)[0]
 
+    def find_run(self, now: datetime) -> Interval:
+        """Return the day's hours that contain `now`, or else the next ones, in UTC."""
+        return next(run for run in self._list_runs((now - 2 * _DAY).date(), (now + 2 * _MARGIN).date()) if run[1] > now)
+
+    @property
+    def length(self) -> timedelta:
+        """How long the hours last on an ordinary day."""
+        return (datetime.combine(date.min, self.ends) - datetime.combine(date.min, self.starts)) % _DAY or _DAY
+
     @property
     def share_paused(self) -> float:
         """How much of an ordinary week the pauses take."""
-        hours = (datetime.combine(date.min, self.ends) - datetime.combine(date.min, self.starts)) % _DAY or _DAY
-        return 1 - len(self.weekdays) * hours / (len(WEEKDAYS) * _DAY)
+        return 1 - len(self.weekdays) * self.length / (len(WEEKDAYS) * _DAY)
 
     def __str__(self) -> str:
         days = ", ".join(WEEKDAYS[day][:3].capitalize() for day in sorted(self.weekdays))
@@ -67,10 +75,15 @@ class WeeklyHours:
                     yield start, end
 
 
+def parse_any_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
+    """Return the hours that somebody has typed. Raises `InvalidRequest`."""
+    times = parse_time_of_day(starts, field="starts"), parse_time_of_day(ends, field="ends")
+    return WeeklyHours(_parse_weekdays(weekdays), *times, clean_time_zone(time_zone))
+
+
 def parse_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
     """Return the hours that somebody has typed. Raises `InvalidRequest`, also if they have no pause."""
-    times = parse_time_of_day(starts, field="starts"), parse_time_of_day(ends, field="ends")
-    hours = WeeklyHours(_parse_weekdays(weekdays), *times, clean_time_zone(time_zone))
+    hours = parse_any_hours(weekdays, starts, ends, time_zone)
     if not hours.share_paused:
         raise InvalidRequest("These hours leave no time to sleep. Leave out a day, or some hours.", field="ends")
     return hours

@@ -14,6 +14,7 @@ from provisioning.models.clusters import (
 )
 from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
 from provisioning.models.installation import Announcement, Installation, Orphan
+from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenance
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
 
@@ -33,9 +34,11 @@ __all__ = [
     "ClusterReading",
     "Installation",
     "KeptFigures",
+    "MaintenanceWindow",
     "Operation",
     "OperationStep",
     "Orphan",
+    "PendingMaintenance",
     "Region",
     "RegionDay",
     "Release",

@@ -25,6 +25,7 @@ from provisioning.reconciler.periodic import (
     take_inventories,
 )
 from provisioning.services import alert_mails, schedules, sleep, stale_database, store_cleanup, store_usage
+from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
@@ -41,6 +42,7 @@ CLEANUP_EVERY_SECONDS = 10.0
 STORE_CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 SLEEP_EVERY_SECONDS = 10.0
+MAINTENANCE_EVERY_SECONDS = 10.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
 INVOICES_EVERY_SECONDS = 60.0
@@ -83,6 +85,7 @@ class Command(BaseCommand):
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
             (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
+            (MAINTENANCE_EVERY_SECONDS, BackgroundTask(run_maintenance)),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),

@@ -1,0 +1,71 @@
+"""Read a cluster's maintenance window and its pending maintenance."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from django.db.models import QuerySet
+
+from billing.pricing.hours import WeeklyHours
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, MaintenanceWindow, PendingMaintenance
+from provisioning.policy import maintenance as rules
+from provisioning.policy.maintenance import MaintenanceKind, MaintenanceState
+
+
+@dataclass(frozen=True, slots=True)
+class WindowDetail:
+    """A cluster's window, chosen or not."""
+
+    hours: WeeklyHours
+    is_volunteer: bool = False
+    is_default: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class MaintenanceDetail:
+    """Pending maintenance as its team sees it. The times are None if it has no date, or cannot be postponed."""
+
+    row: PendingMaintenance
+    starts_at: datetime | None = None
+    postpones_to: datetime | None = None
+    waits_for: str = ""
+
+
+def window_of(cluster: Cluster) -> WindowDetail:
+    """Return a cluster's window. One query, unless `window` was selected with it."""
+    try:
+        return WindowDetail(cluster.window.hours, cluster.window.is_volunteer)
+    except MaintenanceWindow.DoesNotExist:
+        return WindowDetail(rules.default_window(cluster.pk), is_default=True)
+
+
+def all_waiting() -> QuerySet[PendingMaintenance]:
+    """Return the maintenance that has not started, in all organizations."""
+    return PendingMaintenance.objects.filter(state=MaintenanceState.WAITING).select_related("cluster__window")
+
+
+def planned_start(row: PendingMaintenance, now: datetime) -> datetime | None:
+    """Return when it may start next, or None if it is only announced."""
+    if row.deadline is None:
+        return None
+    return rules.next_start(window_of(row.cluster).hours, earliest=max(now, row.not_before), deadline=row.deadline)
+
+
+def list_pending(cluster: Cluster, now: datetime) -> list[MaintenanceDetail]:
+    """Return the unfinished maintenance of a cluster that the caller may read: at most one of each kind."""
+    return [detail_of(row, now) for row in cluster.maintenance.filter(state__in=rules.UNFINISHED).order_by("kind")]
+
+
+def detail_of(row: PendingMaintenance, now: datetime) -> MaintenanceDetail:
+    """Return when maintenance starts, and what it waits for besides that time."""
+    if row.state != MaintenanceState.WAITING:
+        return MaintenanceDetail(row)
+    if row.deadline is None or (start := planned_start(row, now)) is None:
+        return MaintenanceDetail(row, waits_for="It gets a date when the release has run well on other clusters.")
+    later = rules.postponed_start(window_of(row.cluster).hours, planned=start, deadline=row.deadline)
+    is_stopped = row.kind == MaintenanceKind.UPGRADE and row.cluster.lifecycle != Lifecycle.RUNNING
+    return MaintenanceDetail(
+        row, start, later, "It waits while the cluster is suspended." if is_stopped else row.refusal
+    )

@@ -1,0 +1,1 @@
+"""Pending maintenance: operations that Flowplane requests in a cluster's window."""
