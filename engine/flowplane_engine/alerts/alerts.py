@@ -92,7 +92,11 @@ class Alerts:
     async def run(self) -> None:
         """Open, close and deliver alerts until this is cancelled."""
         self._is_running = True
-        await asyncio.gather(self._deliver(), self._delete_old())
+        try:
+            await asyncio.gather(self._deliver(), self._delete_old())
+        finally:
+            self._is_running = False
+            self._senders.clear()
 
     def _list_owners(self) -> set[str]:
         """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""

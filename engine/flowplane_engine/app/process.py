@@ -8,9 +8,11 @@ import signal
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.app.backup_source import BackupSource
+from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
+from flowplane_engine.app.seal_keeper import SealKeeper
 from flowplane_engine.app.start_throttle import StartThrottle
 from flowplane_engine.app.status import NodeStatus
 from flowplane_engine.app.view_child import Services
@@ -29,7 +31,7 @@ from flowplane_engine.node.event_log import EventLog
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.single import SingleNode
 from flowplane_engine.rest import RestService
-from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
+from flowplane_engine.rpc import RpcServer
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -44,8 +46,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-_GRACE_SECONDS: Final = 2.0
-_READY_POLL_SECONDS: Final = 0.05
 _CUT_OFF_CHECK_SECONDS: Final = 3.0
 
 
@@ -58,6 +58,7 @@ class _Parts(NamedTuple):
     erasures: ErasureCopy
     archiver: Archiver
     backups: BackupRoutes
+    seal: SealKeeper
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -85,8 +86,6 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
     writer = BackupWriter(node, versions, settings.store, view_data, erasures, writes_points=bool(interval))
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
-    status = NodeStatus(node, versions, archiver, view)
-    management = ManagementServer({**status.routes, **backups.routes, **node.routes})
     rest = RestService(handlers, node, authorize)
     http = ViewRoutes(
         view,
@@ -97,32 +96,32 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
         otherwise=rest.route,
     )
     server = RpcServer(methods(handlers, node, authorize), http.route)
-    return _Parts(node, server, management, view, keeper, erasures, archiver, backups)
+    seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
+    status = NodeStatus(node, versions, archiver, view, seal)
+    management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **node.routes})
+    return _Parts(node, server, management, view, keeper, erasures, archiver, backups, seal)
 
 
 async def _run(parts: _Parts, settings: Settings) -> None:
-    node, server, management, view, keeper, erasures, archiver, backups = parts
-    certificate = _read_certificate(settings)
+    node, server, management, view, keeper, erasures, archiver, backups, seal = parts
     await management.start(settings.management)
-    if not settings.shares_port:
-        await _listen(server, node, settings, certificate)
+    await seal.start()
     running = asyncio.create_task(node.run())
-    stopped = _watch_for_end(running)
+    listening = asyncio.create_task(seal.run())
+    stopped = _watch_for_end(running, listening)
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
-    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active))
+    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.seal.sealed_for))
     try:
-        # Connections to a shared port must go to the nodes that can answer them.
-        while settings.shares_port and not server.port and not stopped.is_set():
-            if node.is_ready:
-                await _listen(server, node, settings, certificate)
-            await asyncio.sleep(_READY_POLL_SECONDS)
         await stopped.wait()
+        if listening.done():
+            listening.result()
     finally:
+        listening.cancel()
         releasing.cancel()
         node.end_job_waits()
-        await server.stop(_GRACE_SECONDS)
+        await server.stop(GRACE_SECONDS)
         viewing.cancel()
         copying.cancel()
         await asyncio.wait([viewing, copying])
@@ -147,22 +146,6 @@ def _make_node(
     return ClusterNode(settings, folder, versions.current, capacity)
 
 
-async def _listen(server: RpcServer, node: Node, settings: Settings, certificate: CertificateFiles | None) -> None:
-    listen, advertise = settings.listen, settings.advertise
-    try:
-        await server.start(listen.host, listen.port, certificate, shares_port=settings.shares_port)
-    except OSError as error:
-        raise CannotRun(Problem.ADDRESS_NOT_AVAILABLE, f"Cannot listen on {listen}: {error.strerror}.") from error
-    node.address = (advertise.host, advertise.port) if advertise else (listen.host, server.port)
-    logger.info(
-        "listening address=%s:%d tls=%s tokens=%s",
-        listen.host,
-        server.port,
-        "on" if settings.tls_key else "off",
-        "on" if settings.token_keys else "off",
-    )
-
-
 async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
     """Make clients reconnect. They retry on the connection that they have, and a load balancer moves only new ones."""
     while node.layout.is_cluster:
@@ -172,23 +155,14 @@ async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
             node.ready_jobs.end_current_waits()
 
 
-def _watch_for_end(running: asyncio.Task[None]) -> asyncio.Event:
-    """Return an event that a stop signal or the node's exit sets."""
+def _watch_for_end(*tasks: asyncio.Task[None]) -> asyncio.Event:
+    """Return an event that a stop signal or the end of a task sets."""
     stopped = asyncio.Event()
-    running.add_done_callback(lambda _: stopped.set())
+    for task in tasks:
+        task.add_done_callback(lambda _: stopped.set())
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)
     return stopped
-
-
-def _read_certificate(settings: Settings) -> CertificateFiles | None:
-    """Return the server certificate, or None without TLS."""
-    if settings.tls_certificate is None or settings.tls_key is None:
-        return None
-    try:
-        return CertificateFiles(settings.tls_certificate, settings.tls_key)
-    except CertificateError as error:
-        raise CannotRun(Problem.INVALID_SETTING, f"The TLS certificate cannot be used: {error}") from error
 
 
 def _make_verifier(settings: Settings) -> TokenVerifier | None:
@@ -200,6 +174,6 @@ def _make_verifier(settings: Settings) -> TokenVerifier | None:
     from flowplane_engine.gateway.token_keys import InvalidKeyFile  # noqa: PLC0415
 
     try:
-        return TokenVerifier(settings.token_keys, settings.audience)
+        return TokenVerifier(settings.token_keys, settings.audience, settings.earlier_audiences)
     except InvalidKeyFile as error:
         raise CannotRun(Problem.INVALID_SETTING, str(error)) from error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -98,9 +99,12 @@ def _change_data(versions: DataVersions, settings: Settings, requested: Origin) 
         # An ordinary start loads these while the log server starts.
         import uvloop  # noqa: PLC0415
 
+        from flowplane_engine.app.arrival import arriving  # noqa: PLC0415
         from flowplane_engine.backup.restoring import restore  # noqa: PLC0415
 
-        uvloop.run(restore(versions, settings, requested))
+        is_move = settings.prefetch is not None and versions.is_empty
+        with arriving(settings) if is_move else nullcontext() as on_prefetched:
+            uvloop.run(restore(versions, settings, requested, on_prefetched))
 
 
 def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:

@@ -14,6 +14,7 @@ from flowplane_engine.storage.usage import count_started
 from flowplane_engine.support.process_use import describe_use
 
 if TYPE_CHECKING:
+    from flowplane_engine.app.seal_keeper import SealKeeper
     from flowplane_engine.app.view_host import ViewHost
     from flowplane_engine.backup.archiving import Archiver
     from flowplane_engine.node.management import Query, Routes
@@ -26,7 +27,10 @@ _SUMMED: Final = ("position", "snapshot_position", "log_bytes")
 class NodeStatus:
     """The status routes of the management interface."""
 
-    def __init__(self, node: Node, versions: DataVersions, archiver: Archiver, view: ViewHost) -> None:
+    def __init__(
+        self, node: Node, versions: DataVersions, archiver: Archiver, view: ViewHost, seal: SealKeeper
+    ) -> None:
+        self._seal = seal
         self._node = node
         self._versions = versions
         self._archiver = archiver
@@ -87,6 +91,7 @@ class NodeStatus:
             "keeps_previous": self._versions.keeps_previous,
             **self._archiver.describe(),
             **self._view.describe(),
+            **self._seal.describe(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

@@ -76,6 +76,8 @@ class ViewChild:
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
         self._asked_at: float | None = None
+        self._timeline = node.seal.timeline
+        node.seal.listeners.append(self._follow_seal)
 
     @property
     def is_running(self) -> bool:
@@ -139,6 +141,13 @@ class ViewChild:
                 self.stop()
                 await asyncio.to_thread(process.wait)
 
+    def _follow_seal(self) -> None:
+        self.has_news.set()
+        # A node without its copy of the seal learns only from the log that the cluster has moved.
+        if self._timeline != self._node.seal.timeline:
+            self._timeline = self._node.seal.timeline
+            self.stop()
+
     def _launch(self, connection: socket.socket, generation: int) -> subprocess.Popen[bytes]:
         settings = self._settings
         backup, prefix = self._origin.backup, settings.store.prefix if settings.store else ""
@@ -147,10 +156,11 @@ class ViewChild:
             max_bytes=settings.view_disk_bytes,
             alert_delay_seconds=settings.alert_delay_seconds,
             networks=settings.webhook_networks,
-            timeline=self._origin.timeline,
+            timeline=self._node.seal.timeline,
             origin=self._origin.name,
             # An audience may end with /VERSION, which changes when its tokens are revoked.
             cluster=re.sub("/[0-9]+$", "", settings.audience)
+            or self._node.seal.current.folder
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
@@ -195,7 +205,7 @@ class ViewChild:
         progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
         progress.events, progress.is_active = self._services.events.head, self.is_active
         progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
-        progress.has_peer_with_room = self.has_peer_with_room
+        progress.has_peer_with_room, progress.sealed_for = self.has_peer_with_room, node.seal.sealed_for
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
         peers = {node_id: it for node_id, it in node.list_peer_views().items() if it}
         progress.rewritten_erasures = {
@@ -231,6 +241,8 @@ class ViewChild:
     @property
     def _is_at_rest(self) -> bool:
         stored = self.stored
+        if self.is_active and stored.quiet_for != self._node.seal.sealed_for:
+            return False
         has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
         is_settled = stored.state == "current" and stored.is_replicated
         return stored.state == "no_space" or (has_all and is_settled)

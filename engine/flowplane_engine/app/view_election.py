@@ -83,5 +83,9 @@ class Election:
         others = (it for other_id, it in self._list_candidates().items() if other_id != node_id and it.has_room)
         return any(it.fitness >= Fitness.STARTING and it.generation == self.generation for it in others)
 
+    def is_quiet_for(self, seal: int) -> bool:
+        """Return whether the active view has stopped for a seal. It has the lease, so no lost one can write."""
+        return {it.quiet_for for it in self.views.values() if it.is_active} == {seal}
+
     def _list_candidates(self) -> dict[int, ViewReport]:
         return {node_id: it for node_id, it in self.views.items() if node_id == EARLIER_VIEW_NODE or not self.is_mixed}

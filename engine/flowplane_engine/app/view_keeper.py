@@ -129,6 +129,7 @@ class ViewKeeper:
             stored_events=child.stored.event_position,
             archived_events=events.archived_position,
             rewritten_erasures=child.stored.rewritten_erasures,
+            quiet_for=self._node.seal.current.sealed_for if is_idle else child.stored.quiet_for,
         )
 
     def _check_disk(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import reduce
 from typing import TYPE_CHECKING, Final
 
@@ -110,22 +111,41 @@ class Archive:
 
     # Reading ----------------------------------------------------------------------------------------------------------
 
+    def has_backup(self, number: int) -> bool:
+        """Return whether a manifest is there. Some stores show an empty one while it is written."""
+        return bool(self._bucket.read(self._keys.backup(number) + MANIFEST, _MAX_MANIFEST_BYTES))
+
     def download(self, source: Source, spare_bytes: int) -> None:
-        """Download a manifest and the files that it describes, and verify them."""
+        """Download a manifest and the files that it describes, and verify them. The folder may have a part."""
         manifest = self._find_backup(source.number) if source.time is None else self._find_time(source.time)
         size = manifest.archive.size if manifest.archive else sum(file.size for file in manifest.files.values())
         # The view's checkpoint is only unpacked, which takes half as many copies.
         size -= manifest.archive.checkpoint_size // 2 if manifest.archive else 0
-        if shutil.disk_usage(self._folder).free < _COPIES_IN_A_RESTORE * size + spare_bytes:
+        present = self._keep_start_of(manifest.archive)
+        if (
+            shutil.disk_usage(self._folder).free + (present.size if present else 0)
+            < _COPIES_IN_A_RESTORE * size + spare_bytes
+        ):
             raise TransferFailed(Reason.DISK_FULL)
         if manifest.archive is None:
             self._download_own_files(manifest, source.number)
         else:
-            self._download_chain(manifest.archive, manifest.file_names)
+            self._download_chain(manifest.archive, manifest.file_names, present)
         manifest.write(self._folder)
         if erasures := self._bucket.read(self._keys.erasures, _MAX_ERASURES_BYTES):
             (self._folder / ERASURES_FILE).write_bytes(erasures)
         sync_tree(self._folder)
+
+    def _keep_start_of(self, chain: Chain | None) -> Chain | None:
+        """Return the chain in the folder if this one continues it. Otherwise empty the folder."""
+        present = Manifest.read(self._folder).archive if (self._folder / MANIFEST).exists() else None
+        if chain and present and chain.chain == present.chain:
+            with suppress(TransferFailed):
+                if self._trace(chain)[: present.segments] == self._trace(present):
+                    return present
+        for file in self._folder.iterdir():
+            file.unlink()
+        return None
 
     def _find_backup(self, number: int) -> Manifest:
         if (manifest := self._read_manifest(self._keys.backup(number) + MANIFEST)) is None:
@@ -144,10 +164,10 @@ class Archive:
         point.until = time
         return point
 
-    def _download_chain(self, chain: Chain, file_names: list[str]) -> None:
+    def _download_chain(self, chain: Chain, file_names: list[str], present: Chain | None) -> None:
         (packed := self._folder / "segments").mkdir()
-        left_bytes = chain.size
-        for name in self._read_chain(chain, packed):
+        left_bytes = chain.size - (present.size if present else 0)
+        for name in self._read_chain(chain, packed, present):
             left_bytes -= segments.unpack(packed / name, self._folder, file_names, left_bytes)
             (packed / name).unlink()
         packed.rmdir()
@@ -159,16 +179,17 @@ class Archive:
             if expected is None or self._bucket.download(key, self._folder / name, expected.size) != expected.sha256:
                 raise TransferFailed(Reason.BACKUP_DAMAGED)
 
-    def _read_chain(self, chain: Chain, target: Path | None) -> list[str]:
-        """Verify a chain's segments, keep them in `target` if there is one, and return their names."""
-        names, folder = self._trace(chain), self._keys.chain(chain.chain)
+    def _read_chain(self, chain: Chain, target: Path | None, present: Chain | None = None) -> list[str]:
+        """Verify a chain's segments after those `present`, keep them in any `target`, and return their names."""
+        skipped, digest = (present.segments, present.digest) if present else (0, NO_DIGEST)
+        names, folder = self._trace(chain)[skipped:], self._keys.chain(chain.chain)
         max_bytes = 2 * chain.size + _SEGMENT_OVERHEAD_BYTES
 
         def download(name: str) -> str:
             return self._bucket.download(folder + name, target and target / name, max_bytes)
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
-            if reduce(segments.chain_digest, pool.map(download, names), NO_DIGEST) != chain.digest:
+            if reduce(segments.chain_digest, pool.map(download, names), digest) != chain.digest:
                 raise TransferFailed(Reason.BACKUP_DAMAGED)
         return names
 

@@ -86,14 +86,14 @@ class Archiver:
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
-        if self._node.is_ready:
+        if self._node.is_ready and not self._node.seal.sealed_for:
             now = read_wall_ms()
             self._writer.count(now)
             await run_transfer("archive", self._writer.write_point(now, is_urgent=True), STOP_SECONDS)
 
     @property
     def _is_responsible(self) -> bool:
-        return self._node.replicas[1].partition.is_leading
+        return self._node.replicas[1].partition.is_leading and not self._node.seal.sealed_for
 
     async def _run(self) -> None:
         while not self._node.is_ready or self._node.find_leader(1) is None:

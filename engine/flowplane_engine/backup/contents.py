@@ -193,6 +193,8 @@ class Reason(StrEnum):
     NEWER_FORMAT = "newer_format"
     OTHER_PARTITIONS = "other_partitions"
     ERASURES_LOCKED = "erasures_locked"
+    NOT_SEALED = "not_sealed"
+    FOLDER_NOT_EMPTY = "folder_not_empty"
     DATA_NOT_KEPT = "data_not_kept"
     DISK_FULL = "disk_full"
     TIMED_OUT = "timed_out"

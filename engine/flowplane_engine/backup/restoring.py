@@ -20,6 +20,7 @@ from flowplane_engine.contract.history import REPLAY_PLAN, PartitionPlan, Replay
 from flowplane_engine.contract.protocol import FOLDER, has_settings
 from flowplane_engine.core.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.seal import NO_SEAL
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.backup_location import Source
@@ -30,14 +31,14 @@ from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
-from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, Origin
+from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, SEAL_FILE, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_privately
 from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from flowplane_engine.node.settings import Settings
@@ -68,6 +69,8 @@ _FAILURES: Final = {
         Problem.BACKUP_UNUSABLE,
         "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
     ),
+    Reason.NOT_SEALED: (Problem.BACKUP_UNUSABLE, "--prefetch needs one that is sealed for this --data-epoch"),
+    Reason.FOLDER_NOT_EMPTY: (Problem.INVALID_SETTING, "a move needs an empty folder"),
     Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
 
@@ -78,6 +81,9 @@ class _Backup(NamedTuple):
     pagings: dict[int, Paging]
     documents: list[Document]
     erasures: bytes | None = None
+
+    def is_sealed_for(self, number: int) -> bool:
+        return all(it.engine.state.seal.sealed_for == number for it in self.replays.values())
 
     @property
     def is_used(self) -> bool:
@@ -95,8 +101,12 @@ def _is_fetched(versions: DataVersions, requested: Origin) -> bool:
     return versions.fetched.exists() and Origin.read(versions.fetched).is_same_data(requested)
 
 
-async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+async def fetch(
+    versions: DataVersions, settings: Settings, requested: Origin, on_prefetched: Callable[[], None] | None = None
+) -> None:
     """Download the backup that the requested timeline starts from, unless the data is available locally.
+
+    With `on_prefetched`, download the backup of `--prefetch` first, and then wait for the requested one.
 
     Raises:
         TransferFailed, OSError: no partial download is left on the disk.
@@ -105,36 +115,47 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
         return
     if versions.is_past(requested):
         raise TransferFailed(Reason.DATA_NOT_KEPT)
-    if settings.store is None:
-        raise TransferFailed(Reason.NO_STORE)
     versions.delete(versions.fetched)
     folder = versions.make_scratch_folder()
     try:
         # With less, a running view would delete the history that a rollback needs.
         for_view = 2 * SPARE_BYTES_FOR_EVENTS if (settings.data / FOLDER).exists() else 0
-        download = Download(Source.parse(requested.backup), settings.disk_reserve_bytes + for_view)
-        await Transfer(download, settings.store, str(folder)).run()
-        if not Manifest.read(folder).fits(settings.layout):
-            raise TransferFailed(Reason.OTHER_PARTITIONS)
-        open_erasures(folder, settings, requested.backup)
+        source, spare_bytes = Source.parse(requested.backup), settings.disk_reserve_bytes + for_view
+        if on_prefetched and settings.prefetch is not None:
+            await _download(Download(Source(source.prefix, settings.prefetch), spare_bytes), settings, folder)
+            on_prefetched()
+        await _download(Download(source, spare_bytes, continues=on_prefetched is not None), settings, folder)
         requested.write(folder)
         rename_durably(folder, versions.fetched)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-async def restore(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+async def _download(download: Download, settings: Settings, folder: Path) -> None:
+    if settings.store is None:
+        raise TransferFailed(Reason.NO_STORE)
+    await Transfer(download, settings.store, str(folder)).run()
+    if not Manifest.read(folder).fits(settings.layout):
+        raise TransferFailed(Reason.OTHER_PARTITIONS)
+    open_erasures(folder, settings, str(download.source))
+
+
+async def restore(
+    versions: DataVersions, settings: Settings, requested: Origin, on_prefetched: Callable[[], None] | None = None
+) -> None:
     """Restore the requested backup, keeping the current data as a previous version. The node must not be running.
+
+    With `on_prefetched` it is a move, which continues a sealed backup (ADR 30).
 
     Raises:
         CannotRun, OSError: the current data is unchanged.
     """
-    layout = settings.layout
+    layout, is_move = settings.layout, on_prefetched is not None
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
-    backup = None if is_copied else await _load(versions, settings, requested, folder)
+    backup = None if is_copied else await _load(versions, settings, requested, folder, on_prefetched)
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
     replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
     states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
@@ -146,11 +167,15 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.documents and not has_settings(settings.data):
             is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
-            write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy)))
+            write_privately(
+                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
+            )
+        if is_move:
+            write_privately(folder.path / SEAL_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
-            _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states)
+            _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.engine.list_tables)
@@ -170,13 +195,15 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
 
 
-def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[int, SavedState]) -> None:
+def _leave_history(
+    backup: _Backup, fetched: Path, target: Path, states: dict[int, SavedState], *, is_move: bool
+) -> None:
     """The view reads these files while the node already serves."""
     target.mkdir(mode=0o700)
     for name in backup.manifest.file_names:
         if (fetched / name).exists():
             (target / name).hardlink_to(fetched / name)
-    plan = ReplayPlan({}, backup.manifest.until)
+    plan = ReplayPlan({}, backup.manifest.until, is_move)
     for partition in states:
         content = backup.manifest.partitions[partition]
         (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)
@@ -185,17 +212,36 @@ def _leave_history(backup: _Backup, fetched: Path, target: Path, states: dict[in
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
 
 
-async def _load(versions: DataVersions, settings: Settings, requested: Origin, target: DataFolder) -> _Backup:
+async def _load(
+    versions: DataVersions,
+    settings: Settings,
+    requested: Origin,
+    target: DataFolder,
+    on_prefetched: Callable[[], None] | None,
+) -> _Backup:
     try:
-        await fetch(versions, settings, requested)
+        await fetch(versions, settings, requested, on_prefetched)
         erasures = open_erasures(versions.fetched, settings, requested.backup)
-        return _read(versions.fetched, settings, target)._replace(erasures=erasures)
+        backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
+        if settings.prefetch is not None and backup.is_sealed_for(requested.timeline) != bool(on_prefetched):
+            raise TransferFailed(Reason.NOT_SEALED if on_prefetched else Reason.FOLDER_NOT_EMPTY)
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
-        raise CannotRun(
-            problem, f"The backup {requested.backup} cannot be restored: {reason}. No data was changed."
-        ) from None
+        name = f"{requested.backup} (with --prefetch {settings.prefetch})" if on_prefetched else requested.backup
+        raise CannotRun(problem, f"The backup {name} cannot be restored: {reason}. No data was changed.") from None
+    if on_prefetched is None:
+        _begin_timeline(backup)
+    return backup
+
+
+def _begin_timeline(backup: _Backup) -> None:
+    # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
+    # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
+    age_ms = max(read_wall_ms() - (backup.manifest.until or backup.manifest.taken_at), _MIN_AGE_MS)
+    for replay in backup.replays.values():
+        replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
+        replay.engine.state.seal = NO_SEAL
 
 
 def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
@@ -219,11 +265,6 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
         pagings.pop(partition).close()
     if (newest := replays[first.partitions].engine.state).partitions < newest.partition:
         newest.last_key = make_addition(first, newest.partition).last_key
-    # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
-    # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
-    age_ms = max(read_wall_ms() - (manifest.until or manifest.taken_at), _MIN_AGE_MS)
-    for replay in replays.values():
-        replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
     return _Backup(manifest, replays, pagings, read_documents(folder, manifest.until, Sealer(settings.sealing_keys)))
 
 

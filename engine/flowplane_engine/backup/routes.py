@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import logging
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from flowplane_engine.backup.outcome import run_transfer
 from flowplane_engine.backup.restoring import fetch, is_available_locally
-from flowplane_engine.node.management import NOT_READY, BadRequest, json_response
+from flowplane_engine.node.management import NOT_READY, BadRequest, json_response, read_number
 from flowplane_engine.rpc.http import HttpResponse
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.versions import Origin
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
-
-_MAX_DIGITS: Final = 18
 
 
 class _LatestTask:
@@ -90,14 +88,14 @@ class BackupRoutes:
         self._fetch.cancel()
 
     async def _start_backup(self, query: Query) -> HttpResponse:
-        number = _read_number(query, "number")
+        number = read_number(query, "number")
         if self._node.state != "serving":
             return NOT_READY
         self._backup.begin(number, partial(self._writer.take_backup, number))
         return self._backup.describe(number)
 
     async def _get_backup(self, query: Query) -> HttpResponse:
-        return self._backup.describe(_read_number(query, "number"))
+        return self._backup.describe(read_number(query, "number"))
 
     async def _start_fetch(self, query: Query) -> HttpResponse:
         requested = _read_origin(query)
@@ -122,15 +120,8 @@ def _progress(state: str, reason: str = "") -> HttpResponse:
     return json_response({"state": state, "reason": reason})
 
 
-def _read_number(query: Query, name: str) -> int:
-    text = query.get(name, "")
-    if not text.isascii() or not text.isdigit() or len(text) > _MAX_DIGITS:
-        raise BadRequest(name)
-    return int(text)
-
-
 def _read_origin(query: Query) -> Origin:
-    timeline, backup = _read_number(query, "epoch"), query.get("from", "")
+    timeline, backup = read_number(query, "epoch"), query.get("from", "")
     if not timeline and backup:
         raise BadRequest("epoch")
     try:

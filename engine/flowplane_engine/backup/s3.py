@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import errno
 import sys
+import time
+from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 import msgspec
 import urllib3
@@ -14,6 +17,9 @@ from flowplane_engine.backup.archive import Archive
 from flowplane_engine.backup.bucket import Bucket
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.backup.transfer import Append, Download, FindNewest, StoreErasures, Transfer
+
+_ERRORS: Final = (TransferFailed, MinioException, urllib3.exceptions.HTTPError, OSError, ValueError)
+_POLL_SECONDS: Final = 0.5
 
 
 def _run(transfer: Transfer) -> None:
@@ -28,7 +34,17 @@ def _run(transfer: Transfer) -> None:
         case StoreErasures():
             archive.store_erasures()
         case Download():
+            if task.continues:
+                _wait_for_backup(archive, task.source.number)
             archive.download(task.source, task.spare_bytes)
+
+
+def _wait_for_backup(archive: Archive, number: int) -> None:
+    while True:
+        with suppress(*_ERRORS):
+            if archive.has_backup(number):
+                return
+        time.sleep(_POLL_SECONDS)
 
 
 def _find_reason(error: Exception) -> Reason:
@@ -48,7 +64,7 @@ def main() -> None:
     transfer = msgspec.json.decode(sys.stdin.buffer.read(), type=Transfer)
     try:
         _run(transfer)
-    except (TransferFailed, MinioException, urllib3.exceptions.HTTPError, OSError, ValueError) as error:
+    except _ERRORS as error:
         sys.stdout.write(_find_reason(error))
         sys.exit(f"transfer_failed task={transfer.task} reason={error!s:.300}")
 

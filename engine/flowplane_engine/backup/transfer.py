@@ -36,10 +36,14 @@ class Append(msgspec.Struct, frozen=True, tag=True):
 
 
 class Download(msgspec.Struct, frozen=True, tag=True):
-    """Download what a restore needs, leaving `spare_bytes` of the disk free."""
+    """Download what a restore needs, leaving `spare_bytes` of the disk free.
+
+    With `continues`, the folder has an earlier backup. The task waits for this one, and adds what is missing.
+    """
 
     source: Source
     spare_bytes: int
+    continues: bool = False
 
 
 class StoreErasures(msgspec.Struct, frozen=True, tag=True):

@@ -119,7 +119,8 @@ class BackupWriter:
                 if not self._view.views.find_generation():
                     await self._view.views.wait_until_whole()
                 # A backup that is taken because the last one is damaged must not build on it.
-                previous = await self._find_newest(reads_content=True)
+                # Clients wait for a sealed one, and the move's target verifies it anyway.
+                previous = await self._find_newest(reads_content=not self._node.seal.sealed_for)
                 # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
                 for _ in range(_CLUSTER_RETRIES if self._node.layout.is_cluster else 0):
                     with suppress(*_EXPORT_ERRORS):
@@ -192,7 +193,9 @@ class BackupWriter:
         # A manifest names one release, which must be able to read the whole chain. A clock may have jumped back.
         if previous.release != __version__ or now < previous.archive.since or (lacks_history and number is not None):
             return True
-        return (lacks_history or _is_outgrown(previous.archive, now)) and views.has_room_for_checkpoint()
+        # The target of a move has this chain already.
+        is_outgrown = _is_outgrown(previous.archive, now) and not self._node.seal.sealed_for
+        return (lacks_history or is_outgrown) and views.has_room_for_checkpoint()
 
     async def _read_changes(self, chain: Chain | None, number: int | None) -> Changes:
         """Call this before the logs are cut, so that no source's offsets are ahead of its messages."""

@@ -12,6 +12,7 @@ import msgspec
 
 from flowplane_engine.contract.protocol import Tracing
 from flowplane_engine.contract.roles import ViewReport
+from flowplane_engine.core.seal import NO_SEAL, Seal
 
 TICK_SECONDS: Final = 0.25
 # A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a
@@ -57,6 +58,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         tracing: how it traces instances. The others follow the active view's node.
         load: the share of a core that it has used lately.
         served_jobs: see `ReadyJobs.list_served`.
+        seal, quiet_for: see `SealSwitch`.
     """
 
     node_id: int
@@ -78,6 +80,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
     holes: dict[int, int] = {}
     load: float = 0.0
     served_jobs: frozenset[int] = frozenset()
+    seal: Seal = NO_SEAL
+    quiet_for: int = 0
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

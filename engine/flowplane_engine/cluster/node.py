@@ -89,6 +89,7 @@ class ClusterNode(Node):
         self._vacant_since: dict[int, float] = {}
         self._connected_ticks = 0
         self._has_news = asyncio.Event()
+        self.seal.listeners.append(self._has_news.set)
         self._replicas_may_run = asyncio.Event()
         for replica in replicas.values():
             replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
@@ -120,7 +121,10 @@ class ClusterNode(Node):
     def members(self) -> list[Member]:
         """See `Node`."""
         nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
-        return [Member(it.node_id, it.host, it.port, it.version, it.shortage, it.load, it.view_lag) for it in nodes]
+        return [
+            Member(it.node_id, it.host, it.port, it.version, it.shortage, it.load, it.view_lag, it.quiet_for)
+            for it in nodes
+        ]
 
     @property
     def routes(self) -> Routes:
@@ -276,6 +280,8 @@ class ClusterNode(Node):
             holes=self._server.holes if self._server else {},
             load=self._load,
             served_jobs=self._served_jobs,
+            seal=self.seal.current,
+            quiet_for=self.seal.quiet_for,
         )
 
     async def _tick(self) -> None:
@@ -308,6 +314,7 @@ class ClusterNode(Node):
         heartbeat = heartbeats.decode_heartbeat(message)
         if heartbeat.node_id == self.layout.node_id:
             return
+        self.seal.follow(heartbeat.seal)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         self._missing_since.pop(heartbeat.node_id, None)
         if heartbeat.view.is_active if heartbeat.view else heartbeat.node_id == EARLIER_VIEW_NODE:

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
 
 # The documents that say how far a source has read.
 OFFSETS: Final = "offsets"
+# The same for an export.
+EXPORTED: Final = "exported"
 # The document with a cluster's `Lease`. It is not sealed, so that nodes with different keys agree on it.
 LEASE: Final = "lease"
 
@@ -68,10 +70,11 @@ class WriteDocuments(msgspec.Struct, tag=True):
 
 
 class Restored(msgspec.Struct):
-    """A backup's documents. `is_copy`: they are another cluster's."""
+    """A backup's documents. `is_copy`: they are another cluster's. `is_move`: nothing has happened since."""
 
     documents: list[Document]
     is_copy: bool
+    is_move: bool = False
 
 
 class Mark(msgspec.Struct):

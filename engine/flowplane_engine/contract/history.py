@@ -59,7 +59,8 @@ class PartitionPlan(msgspec.Struct):
 
 
 class ReplayPlan(msgspec.Struct):
-    """What brings a backup's checkpoint up to the restored time."""
+    """What brings a backup's checkpoint up to the restored time. `is_move`: all else continues too."""
 
     partitions: dict[int, PartitionPlan]
     until: int | None
+    is_move: bool = False

@@ -49,7 +49,7 @@ class ViewSettings(msgspec.Struct, frozen=True):
         max_bytes: history is deleted early to keep the view's file and that of events below this together.
         alert_delay_seconds: how long a stall lasts before its alert opens.
         networks: those that webhooks and exports may reach besides public ones.
-        timeline, origin: where the node's data comes from.
+        timeline, origin: where the node's data comes from. A move changes only the latter.
         cluster: tells this cluster from others at the destination of an export.
         generation: that of the node's files (`contract.roles`); 0 on a single node.
     """
@@ -135,6 +135,7 @@ class Progress(msgspec.Struct, tag=True):
         uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
         rewritten_erasures: as in `Stored`, of each other running node that has a view.
         nodes_with_old_data: those that keep files which no erasure can rewrite.
+        sealed_for: the seal under which the view must change and send nothing, or 0.
     """
 
     now: int
@@ -154,6 +155,7 @@ class Progress(msgspec.Struct, tag=True):
     uploaded_erasures: tuple[str, ...] | None = None
     rewritten_erasures: dict[int, tuple[str, ...]] = {}
     nodes_with_old_data: list[int] = []
+    sealed_for: int = 0
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -175,6 +177,7 @@ class Stored(msgspec.Struct):
         last_gap: the end of the newest gap in its history or events.
         lacks_events: its file cannot take those that wait in the event log.
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
+        quiet_for: the seal for which it has stopped, and given the log servers its last positions.
     """
 
     state: str = "starting"
@@ -188,6 +191,7 @@ class Stored(msgspec.Struct):
     rebuilt_at: int = 0
     lacks_events: bool = False
     rewritten_erasures: tuple[str, ...] = ()
+    quiet_for: int = 0
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

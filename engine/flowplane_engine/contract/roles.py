@@ -76,7 +76,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         has_room: its disk is far from the point where history is deleted for space.
         keeps_old_data: its node has files that no erasure can rewrite.
         is_restoring: it still has to read a backup's history.
-        is_replicated, attention, last_gap, rewritten_erasures: as the view has last said.
+        is_replicated, attention, last_gap, rewritten_erasures, quiet_for: as the view has last said.
         known_events, stored_events, archived_events: positions in the event log.
     """
 
@@ -98,3 +98,4 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     stored_events: int = 0
     archived_events: int = 0
     rewritten_erasures: tuple[str, ...] = ()
+    quiet_for: int = 0

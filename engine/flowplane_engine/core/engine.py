@@ -27,11 +27,12 @@ from flowplane_engine.core.events import (
     MessageExpired,
     RequestReceived,
     RequestsDelivered,
+    SealChanged,
     SignalBroadcast,
     Step,
 )
 from flowplane_engine.core.execution import Execution
-from flowplane_engine.core.formats import LATEST_FORMAT
+from flowplane_engine.core.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
 from flowplane_engine.core.incidents import resolve_incident
 from flowplane_engine.core.instances import (
     Job,
@@ -45,6 +46,7 @@ from flowplane_engine.core.messages import Correlation, MessageBroker
 from flowplane_engine.core.migration import Migrator
 from flowplane_engine.core.modification import Modification, Modifier, check_can_end, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.seal import Seal
 from flowplane_engine.core.snapshot import list_tables, load_state
 from flowplane_engine.core.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.state import State
@@ -266,6 +268,11 @@ class Engine:
     def set_limits(self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
         """Change some of `room.Limits`; 0 restores a default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
+
+    def change_seal(self, seal: Seal, max_format: int = LATEST_FORMAT) -> None:
+        """Record a seal or its lifting. The node runs no other command in between."""
+        require_format(self._tokens, CONTROLS_FORMAT, max_format)
+        self._tokens.emit(SealChanged(seal))
 
     def purge_log(self, padding: bytes, max_format: int = LATEST_FORMAT) -> None:
         """Pad the log or, without padding, have every replica take a snapshot."""

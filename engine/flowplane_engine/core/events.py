@@ -15,6 +15,7 @@ from enum import IntEnum
 import msgspec
 
 from flowplane_engine.core.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
+from flowplane_engine.core.seal import Seal
 
 
 class Step(IntEnum):
@@ -436,6 +437,12 @@ class PartitionAdded(Event, tag=45):
 
     partition: int
     last_key: int
+
+
+class SealChanged(Event, tag=46):
+    """The partition was sealed, or its seal was lifted."""
+
+    seal: Seal
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

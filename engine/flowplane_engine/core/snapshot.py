@@ -51,6 +51,7 @@ def list_memory(state: State) -> rows.Tables:
         list(state.signals),
         state.partitions,
         state.message_partitions,
+        state.seal,
     )
 
 
@@ -79,6 +80,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.partitions = tables.partitions or state.partitions
     state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
+    state.seal = tables.seal
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls)])
     for resource in tables.resources:

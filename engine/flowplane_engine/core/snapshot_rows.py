@@ -17,6 +17,7 @@ from msgspec.structs import astuple
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.seal import NO_SEAL, Seal
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -185,6 +186,7 @@ class Tables(_Row):
     # Before release 1.7.0, both followed from `other_partitions`.
     partitions: int = 0
     message_partitions: int = 0
+    seal: Seal = NO_SEAL
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -36,6 +36,7 @@ from flowplane_engine.core.partitioning import (
 )
 from flowplane_engine.core.process_versions import ProcessVersions
 from flowplane_engine.core.resources import Resources
+from flowplane_engine.core.seal import NO_SEAL
 from flowplane_engine.core.snapshot_rows import ProcessRow
 from flowplane_engine.core.topics import Subscriptions
 from flowplane_engine.core.wait_tables import WaitTables
@@ -69,6 +70,7 @@ class State(WaitTables):
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
+        self.seal = NO_SEAL
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
         self.resources = Resources()
@@ -162,6 +164,7 @@ class State(WaitTables):
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
             e.ControlsChanged: self._change_controls,
+            e.SealChanged: self._change_seal,
             e.LogPurged: self._purge_log,
             e.SignalPostponed: self.signals.append,
             e.SignalContinued: self._continue_signal,
@@ -178,6 +181,9 @@ class State(WaitTables):
 
     def _raise_format(self, event: e.FormatRaised) -> None:
         self.format = event.format
+
+    def _change_seal(self, event: e.SealChanged) -> None:
+        self.seal = event.seal
 
     def _purge_log(self, event: e.LogPurged) -> None:
         self.wants_snapshot |= not event.padding

@@ -64,7 +64,11 @@ class _Replicated(msgspec.Struct):
 
 
 class Exporter:
-    """Stores its position only after the destination has confirmed a page."""
+    """Stores its position only after the destination has confirmed a page.
+
+    Attributes:
+        sent: as in `_Replicated`.
+    """
 
     def __init__(
         self, export: Export, journal: Journal, feed: Feed[Any], destination: Destination[Any], view: Dependencies
@@ -76,7 +80,7 @@ class Exporter:
         self._max_lag_ms = view.settings.max_lag_ms
         self.destination = destination
         self._position = journal.read_position(export.id)
-        self._sent: list[int] = []
+        self.sent: list[int] = []
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
 
@@ -115,13 +119,13 @@ class Exporter:
         if not any(members.values()):
             return b""
         lost_count = self.journal.count_lost(self.export.id)
-        return msgspec.msgpack.encode(_Replicated(members, self._sent, self._position.is_copying, lost_count))
+        return msgspec.msgpack.encode(_Replicated(members, self.sent, self._position.is_copying, lost_count))
 
     def load_position(self, content: bytes) -> None:
         """Continue where another view has got to. What lies between two milestones is sent again, with the same ids."""
         other = msgspec.msgpack.decode(content, type=_Replicated)
         position = self._position = replace(self._position, **{it: other.members[it] for it in _SHARED})
-        self._sent = other.sent
+        self.sent = other.sent
         if other.is_copying or position.is_copying:
             position.source = position.row = 0
         position.copies_from = position.sent_until
@@ -131,20 +135,20 @@ class Exporter:
 
     def follow_active(self) -> None:
         """As a standby, skip the entries that the active view has sent."""
-        if reached := self.journal.milestones.find_before(self._sent):
+        if reached := self.journal.milestones.find_before(self.sent):
             self._move(replace(self._position, change=max(self._position.change, reached.number), source=COPIED, row=0))
 
     def note_progress(self) -> None:
         """Find out up to which positions of the logs the destination has everything."""
         if self._position.is_copying:
-            self._sent = []
+            self.sent = []
         elif reached := self.journal.milestones.find_sent(self._position.change):
-            self._sent = reached.positions
+            self.sent = reached.positions
             self._move(replace(self._position, sent_until=msgspec.json.encode(reached.times).decode()))
 
     def copy_again(self) -> None:
         """Send all that the view has once more."""
-        self._sent = []
+        self.sent = []
         self._position = replace(self._position, source=0, row=0, sent_until=None, copies_from=None)
         self.journal.store_position(self.export.id, self._position)
 

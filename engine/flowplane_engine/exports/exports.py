@@ -79,6 +79,12 @@ class Exports:
         """Stop being a standby."""
         self._is_sending = True
 
+    def stop_sending(self) -> None:
+        """A page that is on its way is sent again later, with the same ids."""
+        self._stop()
+        self.note_progress()
+        self._is_sending = False
+
     def note_progress(self) -> None:
         """Add a milestone to each journal, and relate each export's position to the logs."""
         if self._view.follower.is_complete:

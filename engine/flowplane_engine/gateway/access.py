@@ -43,10 +43,10 @@ class TokenVerifier:
     """Checks access tokens.
 
     A token must be signed with a key of the file (RS256 or ES256), be for this audience, have an expiry, and come from
-    an accepted issuer if the file names any. A new audience invalidates all earlier tokens.
+    an accepted issuer if the file names any. A new audience invalidates all earlier tokens, unless theirs is listed.
     """
 
-    def __init__(self, key_file: Path, audience: str) -> None:
+    def __init__(self, key_file: Path, audience: str, earlier_audiences: tuple[str, ...] = ()) -> None:
         """Read the keys.
 
         Raises:
@@ -55,10 +55,10 @@ class TokenVerifier:
         """
         if not audience:
             raise ValueError("Token keys need an audience. Without one, tokens for other engines would be accepted.")
-        self._audience = audience
+        self._audiences = (audience, *earlier_audiences)
         self._claims = jwt.JWTClaimsRegistry(
             leeway=CLOCK_TOLERANCE_SECONDS,
-            aud={"essential": True, "values": [audience, audience + VIEW_SUFFIX]},
+            aud={"essential": True, "values": [it + suffix for it in self._audiences for suffix in ("", VIEW_SUFFIX)]},
             exp={"essential": True},
         )
         self._key_file = TokenKeyFile(key_file)
@@ -111,7 +111,8 @@ class TokenVerifier:
             if self._keys.issuers is not None and claims.get("iss") not in self._keys.issuers:
                 raise InvalidClaimError("iss")
             audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
-            scopes = None if self._audience in audiences else frozenset(str(claims.get("scope", "")).split())
+            opens_all = any(it in audiences for it in self._audiences)
+            scopes = None if opens_all else frozenset(str(claims.get("scope", "")).split())
             return _Grant(float(claims["exp"]), scopes)
         except ExpiredTokenError:
             raise _refusal(_EXPIRED) from None

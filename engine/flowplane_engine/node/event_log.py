@@ -36,6 +36,7 @@ _HELD_SHARE: Final = 0.75
 # This outlasts most elections of the log servers.
 _APPEND_SECONDS: Final = 8.0
 _PAUSE_SECONDS: Final = 0.1
+_HEARING_SECONDS: Final = 1.0
 _READ_ATTEMPTS: Final = 20
 _READ_RECORDS: Final = 1000
 _READ_BYTES: Final = 256 * 1024
@@ -84,6 +85,7 @@ class EventLog:
         headers, deadline = {"Nats-Msg-Id": secrets.token_hex(8)}, time.monotonic() + _APPEND_SECONDS
         known = self.head
         while time.monotonic() < deadline:
+            self._check_seal()
             try:
                 client = await self._node.connect_for_view(writes=True)
                 head = known if known and known.id else await self._open()
@@ -95,6 +97,10 @@ class EventLog:
             head = self.head if self.head and self.head.id == head.id else head
             self.head = head._replace(last=max(head.last, position), size=head.size + len(record))
             self.on_change()
+            # The others do not wait for a node that was cut off, so the move's backup may lack this record.
+            if self._node.layout.is_cluster and not self._node.list_peer_views():
+                await asyncio.sleep(_HEARING_SECONDS)
+            self._check_seal()
             return Appended(head.id, position, record)
         raise Refused("The log servers cannot store events now.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
@@ -128,6 +134,10 @@ class EventLog:
     def _max_bytes(self) -> int:
         # Archiving needs room for two copies.
         return min(MAX_BYTES, (self._node.capacity.disk.spare_bytes + (self.head.size if self.head else 0)) // 4)
+
+    def _check_seal(self) -> None:
+        if self._node.seal.current.sealed_for:
+            raise Refused("The cluster is moving.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
     def _check_room(self) -> None:
         if self._node.capacity.disk.spare_bytes < SPARE_BYTES_FOR_EVENTS:

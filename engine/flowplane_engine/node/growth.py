@@ -58,7 +58,12 @@ class PartitionGrowth:
 
     def _add_next(self) -> None:
         partition, added = self._first.partition, self._first.state.partitions
-        if added < self._target and added == self.count_open() and partition.accepts_commands:
+        if (
+            added < self._target
+            and added == self.count_open()
+            and partition.accepts_commands
+            and not partition.is_sealed
+        ):
             # A shortage is checked again with every batch.
             with suppress(Overloaded, CommandFailed):
                 partition.begin(partition.engine.add_partition)

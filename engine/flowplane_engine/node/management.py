@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import Address
 
 _MAX_HEAD_BYTES: Final = 8192
+_MAX_DIGITS: Final = 18
 _READ_SECONDS: Final = 10.0
 
 
@@ -40,6 +41,14 @@ Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[HttpResponse]]]
 
 class BadRequest(Exception):
     """A parameter is missing or wrong. The message is its name."""
+
+
+def read_number(query: Query, name: str, lowest: int = 0) -> int:
+    """Return a parameter, or raise `BadRequest`."""
+    text = query.get(name, "")
+    if not text.isascii() or not text.isdigit() or len(text) > _MAX_DIGITS or int(text) < lowest:
+        raise BadRequest(name)
+    return int(text)
 
 
 class ManagementServer:

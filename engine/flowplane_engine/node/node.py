@@ -17,6 +17,7 @@ from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.growth import PartitionGrowth
 from flowplane_engine.node.ready_jobs import ReadyJobs
 from flowplane_engine.node.relay import Relay
+from flowplane_engine.node.seal_switch import SealSwitch
 from flowplane_engine.node.tracing import TracingSwitch
 from flowplane_engine.node.view_lag import ViewLag
 from flowplane_engine.storage.records import UnknownRecord
@@ -48,6 +49,7 @@ class Member:
     shortage: str = ""
     load: float = 0.0
     view_lag: float | None = None
+    quiet_for: int = 0
 
 
 class Node(ABC):
@@ -71,6 +73,7 @@ class Node(ABC):
         self.relay = Relay(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
+        self.seal = SealSwitch(replicas.values(), folder, self.tracing)
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
@@ -119,8 +122,10 @@ class Node(ABC):
     @property
     def members(self) -> list[Member]:
         """The running nodes, by id."""
-        shortage = self.capacity.shortage or ""
-        return [Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=self.view_lag.measure())]
+        shortage, lag = self.capacity.shortage or "", self.view_lag.measure()
+        return [
+            Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.seal.quiet_for)
+        ]
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.

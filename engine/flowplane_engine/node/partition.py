@@ -19,6 +19,7 @@ from flowplane_engine.core.events import Event
 from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.room import Room
+from flowplane_engine.core.seal import NO_SEAL, SEALED_REASON, Seal
 from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
@@ -141,12 +142,15 @@ class Partition:
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         tracer: None while the cluster exports no traces.
+        is_sealed: it runs no command, although it may lead.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
         """`is_replicated`: another node may have taken over, which this one learns only by an append."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
+        self.is_sealed = self._is_halted = False
+        self._seal = NO_SEAL
         self._is_replicated = is_replicated
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
@@ -280,6 +284,8 @@ class Partition:
             CommandRejected, Unavailable, CommandFailed: as `submit`.
         """
         self.check_leading()
+        if self.is_sealed:
+            raise Unavailable(SEALED_REASON)
         engine = self.engine
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
@@ -342,7 +348,8 @@ class Partition:
         self._is_leading = True
         batch = Batch()
         try:
-            if failed_item is not None:
+            self._log_seal()
+            if failed_item is not None and not self.is_sealed:
                 self.counts.set_aside += 1
                 self.execute(engine.set_aside, failed_item)
             self._process_due()
@@ -378,7 +385,36 @@ class Partition:
         self._unavailable_reason = reason
         self._wake.set()
 
+    def follow_seal(self, seal: Seal) -> None:
+        """Log a seal or its lifting now, or else before the first command that this node runs as the leader."""
+        self._seal = seal
+        self._log_seal()
+
+    def halt(self) -> None:
+        """Run no further command in this process."""
+        self.is_sealed = self._is_halted = True
+
+    def end_waits(self, error: Exception) -> None:
+        """Fail those who wait for jobs or for the end of an instance."""
+        self.jobs.own.end_polls()
+        self.jobs.own.fail_all(error)
+        ends, self._ends = self._ends, {}
+        for future in (future for waiting in ends.values() for future in waiting if not future.done()):
+            future.set_exception(error)
+
     # Internals --------------------------------------------------------------------------------------------------------
+
+    def _log_seal(self) -> None:
+        """A seal holds even before it can be logged. Its lifting counts only once it precedes the next events."""
+        engine = self.engine
+        seal = self._seal.merge(engine.state.seal)
+        if seal != engine.state.seal and self.is_leading:
+            with suppress(Overloaded, CommandRejected):
+                self.check_room()
+                engine.set_time(self._clock.read_ms())
+                engine.change_seal(seal, self.room.find_common_format())
+                self._wake.set()
+        self.is_sealed = self._is_halted or bool(seal.sealed_for or engine.state.seal.sealed_for)
 
     def _admit(self, command: Callable[..., Any], size: int) -> None:
         """Refuse a command that there is no room for."""
@@ -399,7 +435,7 @@ class Partition:
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
-        if self._failure is None and self._capacity.shortage is not Shortage.DISK_FULL:
+        if self._failure is None and not self.is_sealed and self._capacity.shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
@@ -433,6 +469,8 @@ class Partition:
     def _process_due(self) -> None:
         """Process the items that are due now."""
         self._timer = None
+        if self.is_sealed:
+            return
         shortage = self._capacity.shortage
         if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and its item is set aside once memory is read again.

@@ -40,6 +40,8 @@ class Relay:
             async with asyncio.timeout(seconds):
                 for receiver_id, number in sent.items():
                     while self._replicas[receiver_id].received.get(sender_id, 0) < number:
+                        if self._replicas[receiver_id].seal.sealed_for:
+                            return False
                         await self._changed.wait()
                 return True
         return False
@@ -67,6 +69,7 @@ def _carry(source: Replica, target: Replica) -> None:
     # While a partition is added, and while a state is loaded, one of the two may not know the other.
     if (
         not partition.accepts_commands
+        or partition.is_sealed
         or source.id not in target.state.outboxes
         or target.id not in source.state.outboxes
     ):

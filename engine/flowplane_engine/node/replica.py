@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.seal import NO_SEAL, Seal
 from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage, return_free_memory
@@ -39,6 +40,7 @@ class Replica:
     Attributes:
         sent, received: for each other partition, the number of the last request to it and from it that is on disk.
         known_partitions: how many partitions the cluster has, by this one's records on disk.
+        seal: by the same records.
         listeners: called after each change that is on disk.
     """
 
@@ -55,6 +57,7 @@ class Replica:
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.known_partitions = folder.layout.message_partitions
+        self.seal = NO_SEAL
         self.listeners: list[Callable[[Replica], None]] = []
         self._folder = folder
         self._layout = folder.layout
@@ -103,7 +106,7 @@ class Replica:
         self._folder.raise_format(self.state.format)
         records = self._writer.split(batch.time, batch.events) if batch.needs_record else []
         position, is_valid = self.log.last_position + len(records), self.partition.is_leading
-        counts = self._count_requests() if is_valid else (self.sent, self.received, self.known_partitions)
+        counts = self._count_requests() if is_valid else (self.sent, self.received, self.known_partitions, self.seal)
         if is_valid:
             self.paging.make_room(sum(map(len, records)))
             self._take_snapshot_if_due(position)
@@ -130,18 +133,19 @@ class Replica:
                 loop = asyncio.get_running_loop()
                 self._snapshot_retry = loop.call_later(_SNAPSHOT_RETRY_SECONDS, self.request_snapshot_check)
 
-    def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int]:
+    def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int, Seal]:
         state = self.state
-        return {other: outbox.sent for other, outbox in state.outboxes.items()}, dict(state.received), state.partitions
+        sent = {other: outbox.sent for other, outbox in state.outboxes.items()}
+        return sent, dict(state.received), state.partitions, state.seal
 
-    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int) -> None:
+    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Seal) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
         self._last_record.advance(self.log.last_position, self.log.last_checksum)
         self.paging.confirm(self.log.last_position)
-        self._notify(sent, received, partitions)
+        self._notify(sent, received, partitions, seal)
 
-    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int) -> None:
-        self.sent, self.received, self.known_partitions = sent, received, partitions
+    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Seal) -> None:
+        self.sent, self.received, self.known_partitions, self.seal = sent, received, partitions, seal
         for listener in self.listeners:
             listener(self)
 

@@ -68,6 +68,7 @@ class Settings:
     tls_key: Path | None
     token_keys: Path | None
     audience: str
+    earlier_audiences: tuple[str, ...]
     disk_reserve_bytes: int
     memory_limit_bytes: int
     memory_size_bytes: int
@@ -78,10 +79,19 @@ class Settings:
     store: StoreSettings | None
     archive_interval_seconds: int
     origin: Origin | None
+    prefetch: int | None
+    sealed_for: int
+    placement: int | None
+    owner_url: str
     requires_data: bool
     is_from_single_node: bool
     salvage: bool
     sealing_keys: tuple[str, ...] = field(repr=False)
+
+    @property
+    def may_move(self) -> bool:
+        """Whether the cluster takes part in moves."""
+        return self.prefetch is not None or self.placement is not None
 
 
 class _Parser(argparse.ArgumentParser):
@@ -119,6 +129,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("tls-key", "FILE", "the certificate's private key", type=Path)
     add("token-keys", "FILE", "public keys of access tokens; with it, clients need a token", type=Path)
     add("audience", "TEXT", "the required audience of access tokens")
+    add("earlier-audiences", "TEXT,...", "further audiences that are accepted", type=_parse_texts)
     add(
         "disk-reserve",
         "MEGABYTES",
@@ -152,6 +163,10 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("archive-interval", "SECONDS", "how often the log is archived (never)", type=_parse_number, default="0")
     add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", "what the --data-epoch timeline starts from", type=_parse_backup)
     add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_number)
+    add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=_parse_count)
+    add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=_parse_count, default="0")
+    add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=_parse_count)
+    add("owner-url", "URL", "where to ask for that number while the store gives none", type=_parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
     add("from-single-node", "yes|no", "node 0 makes a single node's data the cluster's", type=_parse_yes, default="no")
     parser.add_argument(
@@ -175,6 +190,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--memory-size needs a --memory-limit that is not larger")
     if (message_partitions := args.message_partitions or 0) > args.partitions:
         parser.error("--message-partitions cannot be more than --partitions")
+    _check_move(parser, args)
     cluster, store = _read_cluster(parser, args, environment), _read_store(parser, args, environment)
     if args.from_single_node and not (cluster and args.require_data):
         parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
@@ -191,6 +207,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         tls_key=args.tls_key,
         token_keys=args.token_keys,
         audience=args.audience or "",
+        earlier_audiences=args.earlier_audiences or (),
         disk_reserve_bytes=args.disk_reserve,
         memory_limit_bytes=args.memory_limit or 0,
         memory_size_bytes=args.memory_size or 0,
@@ -201,11 +218,26 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         store=store,
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
+        prefetch=args.prefetch,
+        sealed_for=args.sealed_for,
+        placement=args.placement,
+        owner_url=args.owner_url or "",
         requires_data=args.require_data,
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
         sealing_keys=_read_sealing_keys(environment, store, cluster),
     )
+
+
+def _check_move(parser: _Parser, args: argparse.Namespace) -> None:
+    if args.earlier_audiences and not args.audience:
+        parser.error("--earlier-audiences needs --audience")
+    if args.owner_url and args.placement is None:
+        parser.error("--owner-url needs --placement")
+    if args.prefetch is not None:
+        source = Source.parse(args.restore_from) if args.restore_from else None
+        if source is None or source.time is not None or source.prefix != args.backup_prefix:
+            parser.error("--prefetch needs --restore-from PREFIX/NUMBER, with the prefix of --backup-prefix")
 
 
 def _read_cluster(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> ClusterSettings | None:
@@ -297,6 +329,22 @@ def _parse_number(text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number")
     return int(text)
+
+
+def _parse_count(text: str) -> int:
+    if _parse_number(text) >= 10**18:
+        raise argparse.ArgumentTypeError(f"{text!r} has more than 18 digits")
+    return int(text)
+
+
+def _parse_texts(text: str) -> tuple[str, ...]:
+    return tuple(filter(None, map(str.strip, text.split(","))))
+
+
+def _parse_url(text: str) -> str:
+    if not text.isascii() or not re.fullmatch(r"https?://[^/@?#\s]+(/[^#\s]*)?", text):
+        raise argparse.ArgumentTypeError("give http://HOST/PATH or https://HOST/PATH, without a user")
+    return text
 
 
 def _parse_delay(text: str) -> int:

@@ -46,6 +46,11 @@ class TracingSwitch:
         except OSError as error:
             logger.warning("tracing_not_stored reason=%s", error.strerror)
 
+    def use_timeline(self, timeline: int) -> None:
+        """Keep the ids of spans through a move."""
+        self._timeline = timeline
+        self._use(self.current)
+
     def _read(self) -> Tracing | None:
         try:
             tracing: Tracing | None = msgspec.json.decode(self._file.read_bytes(), type=Tracing | None)

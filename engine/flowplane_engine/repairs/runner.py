@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.database import count_rebuilds, transaction
 from flowplane_engine.projection.retention import TROUBLED_MS
 from flowplane_engine.repairs.actions import AnyAction, Cancel, NothingToDo, RepairFailed, Retry
@@ -67,6 +68,7 @@ class RepairRunner:
         self._database = database
         self._follower = follower
         self._send = send
+        self.is_sending = False
         self._has_work = asyncio.Event()
 
     def make_room(self, instance_count: int) -> bool:
@@ -127,6 +129,7 @@ class RepairRunner:
     async def run(self) -> None:
         """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
         while True:
+            self.is_sending = False
             self._has_work.clear()
             self._stop_outdated()
             sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
@@ -134,7 +137,7 @@ class RepairRunner:
             if not sent and not pending:
                 await self._has_work.wait()
                 continue
-            follower = self._follower
+            follower, self.is_sending = self._follower, True
             lags = follower.state != "current" or follower.progress.now - follower.as_of > _MAX_LAG_MS
             if lags and (items := self._database.execute(_CANCELLATIONS).fetchall()):
                 await asyncio.gather(*(self._cancel_unseen(*item) for item in items))
@@ -148,6 +151,7 @@ class RepairRunner:
                         self._check(actions[repair], repair, *item)
                     plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
                 await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
+            self.is_sending = False
             await asyncio.sleep(_PAUSE_SECONDS)
 
     async def _cancel_unseen(self, repair: int, instance: int) -> None:
@@ -230,5 +234,8 @@ class RepairRunner:
             )
 
     def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
+        # The engine has done nothing, so the instance is planned again after the move.
+        if message == SEALED_REASON:
+            state, message = "pending", None
         query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"
         self._database.execute(query, (state, message, self._follower.progress.now, repair, instance))

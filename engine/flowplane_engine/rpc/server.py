@@ -74,10 +74,10 @@ class RpcServer:
         """Stop accepting calls, let those in progress finish within the grace period, and cancel the rest."""
         if self._listener is None or self._accepting is None:
             return
+        listener, self._listener = self._listener, None
         self._accepting.cancel()
         await asyncio.wait([self._accepting])
-        self._listener.close()
-        self._listener = None
+        listener.close()
         # A task that is cancelled before it begins would not clean up.
         await asyncio.sleep(0)
         for opening in list(self._openings):

@@ -87,8 +87,8 @@ class Sources:
                     if task.done():
                         task.result()
         finally:
-            for task in self._tasks.values():
-                task.cancel()
+            while self._tasks:
+                self._tasks.popitem()[1].cancel()
 
     def _open(self, source: Source) -> Reader:
         from flowplane_engine.sources.kinds import EventReader, MessageReader  # noqa: PLC0415

@@ -30,6 +30,8 @@ RESTORED_SETTINGS: Final = "restored-settings.json"
 RESTORED_ERASURES: Final = "restored-erasures.json"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
+# A copy of the seal in the logs, which a node needs before it has read them.
+SEAL_FILE: Final = "seal.json"
 # What one version consists of.
 _ENTRIES: Final = (
     _ORIGIN,
@@ -41,6 +43,7 @@ _ENTRIES: Final = (
     UNPROVEN,
     CONVERSION_FOLDER,
     INHERITED_FILE,
+    SEAL_FILE,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
     RESTORED_HISTORY,

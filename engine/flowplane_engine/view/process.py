@@ -15,11 +15,13 @@ from flowplane_engine.contract import protocol
 from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.contract.requests import Refused
+from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.replication.replicator import RETRY_SECONDS
 from flowplane_engine.support.channel import Channel
+from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
 from flowplane_engine.view.dispatch import count_events, respond
@@ -37,6 +39,8 @@ if TYPE_CHECKING:
 _CATCH_UP_SECONDS: Final = 2.0
 # A long start is no reason for the node to think that the view hangs.
 _REPORT_SECONDS: Final = 5.0
+_ANSWER_SECONDS: Final = 5.0
+_POLL_SECONDS: Final = 0.01
 _MIRROR_SECONDS: Final = 1.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
@@ -47,6 +51,7 @@ class ViewProcess:
 
     def __init__(self, settings: protocol.ViewSettings) -> None:
         self._settings = settings
+        self._quiet_for = 0
 
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
@@ -69,8 +74,36 @@ class ViewProcess:
         await view.erasures.prepare()
         view.follower.follow(self._progress)
         self._started.set_result(view)
-        following = view.follower.run(), view.exports.run(), view.monitors.run(), view.alerts.watch()
-        await asyncio.gather(*following, self._erase(view), self._keep_up(view), self._stand_by(view))
+        following = view.follower.run(), view.exports.run(), view.monitors.run()
+        await asyncio.gather(*following, self._keep_up(view), self._stand_by(), self._follow_seal(view))
+
+    async def _follow_seal(self, view: View) -> None:
+        """Stop all that changes settings or reaches the outside while the cluster is sealed."""
+        while True:
+            self._quiet_for, number = 0, self._progress.sealed_for
+            work = [self._become_quiet(number)] if number else [view.alerts.watch(), self._erase(view), self._act(view)]
+            changed = asyncio.create_task(self._wait_for_other_seal(number))
+            tasks = {changed, *map(asyncio.create_task, work)}
+            while changed in tasks:
+                done, tasks = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    task.result()
+            view.exports.stop_sending()
+            # Without the engine's answers, repairs and sources could not tell which commands it has taken.
+            deadline = time.monotonic() + _ANSWER_SECONDS
+            while view.is_sending_commands and time.monotonic() < deadline:
+                await asyncio.sleep(_POLL_SECONDS)
+            await cancel_all(tasks)
+
+    async def _wait_for_other_seal(self, number: int) -> None:
+        while self._progress.sealed_for == number:
+            self._has_progress.clear()
+            await self._has_progress.wait()
+
+    async def _become_quiet(self, number: int) -> None:
+        await self._is_chosen.wait()
+        await self._replicator.confirm()
+        self._quiet_for = number
 
     async def _erase(self, view: View) -> None:
         """After a restore, the first active view needs the rows of erased messages to delete them in the engine."""
@@ -78,15 +111,16 @@ class ViewProcess:
             await asyncio.sleep(RETRY_SECONDS)
         await view.erasures.run()
 
-    async def _stand_by(self, view: View) -> None:
+    async def _stand_by(self) -> None:
         """Wait until the node makes this view the active one. It stays so until its process ends."""
         while not self._is_chosen.is_set():
             await self._replicator.follow()
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._is_chosen.wait(), _MIRROR_SECONDS)
-        await asyncio.gather(self._replicator.run(), self._act(view))
+        await self._replicator.run()
 
     async def _act(self, view: View) -> None:
+        await self._is_chosen.wait()
         if self._settings.generation:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._replicator.confirm(), PATIENCE_SECONDS)
@@ -95,6 +129,8 @@ class ViewProcess:
         with suppress(TimeoutError):
             await asyncio.wait_for(view.erasures.wait_until_erased(), PATIENCE_SECONDS)
         view.repairs.delete_unconfirmed()
+        if self._progress.sealed_for:
+            return
         view.exports.begin_sending()
         self._is_active.set()
         await asyncio.gather(view.repairs.run(), view.alerts.run(), view.sources.run(), view.erasures.lead())
@@ -146,6 +182,7 @@ class ViewProcess:
             rebuilt_at=follower.rebuilt_at,
             lacks_events=view.event_follower.is_blocked,
             rewritten_erasures=view.erasures.list_rewritten(),
+            quiet_for=self._quiet_for,
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
@@ -168,6 +205,8 @@ class ViewProcess:
                 # The log servers may have newer settings than those that the change would build on.
                 if not self._replicator.is_replicated:
                     await self._replicator.confirm()
+                if self._progress.sealed_for:
+                    return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=SEALED_REASON, title="UNAVAILABLE")
                 response = respond(view, request)
                 if response.status < HTTPStatus.BAD_REQUEST:
                     outcome = "It is in effect, but a restart may undo it. Check it later."
@@ -205,7 +244,7 @@ class ViewProcess:
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
                 periods = view.retention.periods
                 await _run_in_steps(delete_expired(view))
-                if self._is_active.is_set():
+                if self._is_active.is_set() and not self._progress.sealed_for:
                     view.repairs.delete_old(now)
             await _run_in_steps(keep_within_disk(view))
             rounds += 1

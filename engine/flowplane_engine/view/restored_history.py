@@ -15,9 +15,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.contract.documents import EXPORTED
 from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.events.restoring import restore_events
 from flowplane_engine.events.store import EventStore
+from flowplane_engine.exports.exports import Exports
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.projection import database as tables
@@ -25,11 +27,16 @@ from flowplane_engine.projection.database import HISTORY_TABLES, open_database, 
 from flowplane_engine.projection.follower import Follower
 from flowplane_engine.projection.gaps import add_gap
 from flowplane_engine.projection.projection import OtherLog, Projection
+from flowplane_engine.replication.files import Files
+from flowplane_engine.replication.part import Origin, write_documents
+from flowplane_engine.replication.positions import Positions
+from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.storage.records import RecordReader, StoredBatch
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.versions import RESTORED_HISTORY
 from flowplane_engine.support.files import rename_durably
 from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.view.startup import REPLICATED_TABLES, read_restored
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -67,15 +74,45 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
         try:
+            if plan.is_move:
+                yield from _replay_exported(database, restored, plan, settings, progress)
             for partition, steps in plan.partitions.items():
-                yield from _replay(Projection(database, partition), restored, steps)
+                yield from _replay(projection := Projection(database, partition), restored, steps, steps.end)
+                # The checksum is that of a record which the new log does not have.
+                projection.store_batches([], steps.continues_at)
         except _MISFITS as error:
             # The view then begins at the restored state, and stores the gap.
             logger.error("history_not_restored reason=%s", describe_failure(error))
             tables.clear_tables(database)
         follower = Follower(database, progress)
         yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database)
-        _take_own_tables(database, current, settings.origin)
+        if plan.is_move:
+            _drop_outdated_tables(database, settings.origin)
+        else:
+            _take_own_tables(database, current, settings.origin)
+
+
+def _replay_exported(
+    database: sqlite3.Connection, restored: Path, plan: ReplayPlan, settings: ViewSettings, progress: Progress
+) -> Iterator[None]:
+    """Have the journals follow the replay, as on a standby, and skip what each export has sent before the move."""
+    documents = read_restored(restored.parent).documents
+    write_documents(Files(restored), documents, Origin.NEWER_REPLICA)
+    exporters = Exports(database, Follower(database, progress), settings, SettingsStore(restored)).exporters
+    write_documents(Positions(EXPORTED, lambda: exporters), documents, Origin.NEWER_REPLICA)
+    for exporter in sorted(exporters.values(), key=lambda it: it.sent):
+        for (partition, steps), sent in zip(plan.partitions.items(), exporter.sent, strict=False):
+            yield from _replay(Projection(database, partition), restored, steps, min(sent, steps.end))
+        exporter.journal.milestones.add(plan.partitions)
+        exporter.follow_active()
+
+
+def _drop_outdated_tables(database: sqlite3.Connection, origin: str) -> None:
+    """The backup's documents are newer than its checkpoint, and the replay may have brought erased rows back."""
+    with transaction(database):
+        for name in ("applied_erasures", *(table.name for table in REPLICATED_TABLES)):
+            database.execute(f"DROP TABLE IF EXISTS {name}")
+        tables.write_origin(database, origin)
 
 
 def _open_copy(file: Path) -> sqlite3.Connection:
@@ -93,17 +130,15 @@ def _open_copy(file: Path) -> sqlite3.Connection:
     return open_database(file, None)
 
 
-def _replay(projection: Projection, folder: Path, plan: PartitionPlan) -> Iterator[None]:
+def _replay(projection: Projection, folder: Path, plan: PartitionPlan, end: int) -> Iterator[None]:
     if projection.position > plan.continues_at:
         raise OtherLog
     for name in plan.logs:
-        if name == plan.logs[-1] and projection.position < plan.snapshot_position:
+        if name == plan.logs[-1] and projection.position < plan.snapshot_position <= end:
             snapshot = read_snapshot(folder / plan.snapshot, plan.snapshot_position)
             yield from projection.restore(snapshot.state, snapshot.position)
         if (folder / name).exists():
-            yield from _replay_file(projection, folder / name, plan.end)
-    # The checksum is that of a record which the new log does not have.
-    projection.store_batches([], plan.continues_at)
+            yield from _replay_file(projection, folder / name, end)
 
 
 def _replay_file(projection: Projection, file: Path, end: int) -> Iterator[None]:

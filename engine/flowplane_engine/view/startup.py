@@ -9,7 +9,15 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.documents import OFFSETS, Document, ReadDocuments, Replica, Restored, WriteDocuments
+from flowplane_engine.contract.documents import (
+    EXPORTED,
+    OFFSETS,
+    Document,
+    ReadDocuments,
+    Replica,
+    Restored,
+    WriteDocuments,
+)
 from flowplane_engine.projection.database import count_rebuilds
 from flowplane_engine.replication.files import Files
 from flowplane_engine.replication.part import Origin, Part, write_documents
@@ -34,7 +42,7 @@ PATIENCE_SECONDS: Final = 30.0
 _BUILD: Final = "(SELECT user_version FROM pragma_user_version)"
 # No alert is written before its messages, and no repair before its instances. No file has the build 0: an alert stays
 # open although its stall's past is missing, and a restored repair stops, because the restore may be meant to undo it.
-_TABLES: Final = (
+REPLICATED_TABLES: Final = (
     Table("deliveries", 32),
     Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
     Table("repair_items", 2000),
@@ -60,8 +68,8 @@ async def start_view(
     while (replica := await ask(ReadDocuments())) is None and (not is_whole or time.monotonic() < deadline):
         await asyncio.sleep(RETRY_SECONDS)
     # A node that has lost its folder restores again, but the cluster has moved on.
-    restored = Restored([], is_copy=False) if replica and replica.id else _read_restored(data)
-    origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.BACKUP
+    restored = Restored([], is_copy=False) if replica and replica.id else read_restored(data)
+    origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.NEWER_REPLICA if restored.is_move else Origin.BACKUP
     replicator, files = Replicator(data, ask, settings.generation), Files(data)
     write_documents(files, restored.documents, origin)
     if restored.is_copy:
@@ -80,8 +88,8 @@ async def start_view(
 def _list_other_parts(view: View) -> list[Part]:
     return [
         Positions(OFFSETS, lambda: view.sources.readers),
-        Positions("exported", lambda: view.exports.exporters),
-        *(Rows(view.database, table) for table in _TABLES),
+        Positions(EXPORTED, lambda: view.exports.exporters),
+        *(Rows(view.database, table) for table in REPLICATED_TABLES),
     ]
 
 
@@ -89,7 +97,8 @@ def _has_read_log(database: sqlite3.Connection) -> bool:
     return count_rebuilds(database) > 1 or bool(database.execute("SELECT 1 FROM partitions").fetchone())
 
 
-def _read_restored(data: Path) -> Restored:
+def read_restored(data: Path) -> Restored:
+    """Return the documents that a restore has left, if any."""
     try:
         return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
     except FileNotFoundError:

@@ -75,9 +75,9 @@ class Load:
             self.completions[job.processInstanceKey] += self._cluster.complete(job)
             self._room.release()
 
-    def check(self):
+    def check(self, earlier=0):
         """Finish all orders, and check that each acknowledged command has taken effect once. Return the instances."""
-        started, shipping = self._cluster.count_instances(), {}
+        started, shipping = self._cluster.count_instances() - earlier, {}
 
         def are_all_shipping():
             self._pay()
