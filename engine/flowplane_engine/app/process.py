@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from flowplane_engine.app.backup_source import BackupSource
 from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.app.control_routes import ControlRoutes
+from flowplane_engine.app.fence import Fence
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.seal_keeper import SealKeeper
@@ -59,6 +60,7 @@ class _Parts(NamedTuple):
     archiver: Archiver
     backups: BackupRoutes
     seal: SealKeeper
+    fence: Fence
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -83,7 +85,7 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
     keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
     view = ViewHost(node, keeper, events, has_view=settings.has_view)
     view_data = ViewData(node, documents, events, BackupSource(node, keeper))
-    writer = BackupWriter(node, versions, settings.store, view_data, erasures, writes_points=bool(interval))
+    writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
     rest = RestService(handlers, node, authorize)
@@ -96,29 +98,36 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
         otherwise=rest.route,
     )
     server = RpcServer(methods(handlers, node, authorize), http.route)
+    fence = Fence(node, settings)
+    writer.on_replaced = fence.ask_now
     seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, seal)
     management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **node.routes})
-    return _Parts(node, server, management, view, keeper, erasures, archiver, backups, seal)
+    return _Parts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence)
 
 
 async def _run(parts: _Parts, settings: Settings) -> None:
-    node, server, management, view, keeper, erasures, archiver, backups, seal = parts
+    node, server, management, view, keeper, erasures, archiver, backups, seal, fence = parts
+    await fence.start()
     await management.start(settings.management)
     await seal.start()
     running = asyncio.create_task(node.run())
-    listening = asyncio.create_task(seal.run())
-    stopped = _watch_for_end(running, listening)
+    listening, fencing = asyncio.create_task(seal.run()), asyncio.create_task(fence.run())
+    stopped = _watch_for_end(running, listening, fencing)
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
-    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.seal.sealed_for))
+    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
         await stopped.wait()
-        if listening.done():
-            listening.result()
+        for task in (fencing, listening):
+            if task.done():
+                task.result()
     finally:
         listening.cancel()
+        fencing.cancel()
+        if node.replaced_by:
+            viewing.cancel()
         releasing.cancel()
         node.end_job_waits()
         await server.stop(GRACE_SECONDS)
@@ -126,9 +135,10 @@ async def _run(parts: _Parts, settings: Settings) -> None:
         copying.cancel()
         await asyncio.wait([viewing, copying])
         backups.cancel()
-        await asyncio.gather(archiver.stop(), erasures.finish())
+        await asyncio.gather(archiver.stop(), *([] if node.replaced_by else [erasures.finish()]))
         node.stop()
-        await running
+        # The other nodes are leaving too, so the last batch may find no log.
+        await (asyncio.wait([running], timeout=GRACE_SECONDS) if node.replaced_by else running)
         management.stop()
 
 

@@ -13,6 +13,7 @@ from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Generation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.replacement import check_not_replaced
 from flowplane_engine.storage.versions import DataVersions, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -33,6 +34,7 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
     versions = DataVersions(folder.path)
     with explaining_errors(folder.path):
         folder.lock()
+        check_not_replaced(folder.path, settings.placement)
         versions.recover()
         # In a cluster the other nodes have the data, and this node copies it.
         if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.backup import segments
 from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
 from flowplane_engine.backup.contents import ERASURES_FILE, MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
-from flowplane_engine.storage.backup_location import Keys
+from flowplane_engine.storage.backup_location import Keys, parse_owner
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync_tree
 
@@ -37,7 +37,8 @@ _COPIES_IN_A_RESTORE: Final = 3
 class Archive:
     """Copies between the store and a folder. Every method raises `TransferFailed`, and the errors of `Bucket`."""
 
-    def __init__(self, bucket: Bucket, prefix: str, folder: Path) -> None:
+    def __init__(self, bucket: Bucket, prefix: str, folder: Path, placement: int | None = None) -> None:
+        self._placement = placement
         self._bucket = bucket
         self._keys = Keys(prefix)
         self._folder = folder
@@ -76,6 +77,7 @@ class Archive:
             chain.segments += 1
             chain.size += size
         # Manifests come last, so that they refer only to what is there.
+        self._check_owner()
         if writes_point:
             self._bucket.write(self._keys.point(manifest.taken_at, chain.chain), manifest.encode())
         if number is not None:
@@ -85,7 +87,15 @@ class Archive:
     def store_erasures(self) -> None:
         """Replace the erasures. Without any backup nothing needs them, and no cleanup would delete them."""
         if self._bucket.list_folder(f"{self._keys.prefix}/"):
+            self._check_owner()
             self._bucket.upload(self._keys.erasures, self._folder / ERASURES_FILE)
+
+    def _check_owner(self) -> None:
+        """A replaced engine's restore points would mix with those of its successor."""
+        if self._placement is not None:
+            owner = parse_owner(self._bucket.read(self._keys.owner, _MAX_MANIFEST_BYTES) or b"")
+            if (owner or 0) > self._placement:
+                raise TransferFailed(Reason.REPLACED)
 
     def _upload_segment(self, chain: Chain, files: list[Path]) -> str:
         path = self._folder / "segment"

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections import deque
 from contextlib import suppress
+from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.backup.outcome import run_transfer
@@ -28,6 +30,10 @@ _SETTLE_SECONDS: Final = 0.5
 # The control plane kills a node 30 s after it has asked it to stop.
 STOP_SECONDS: Final = 20.0
 _READY_POLL_SECONDS: Final = 0.1
+_POLL_SECONDS: Final = 0.5
+# A restore point begins this share of the interval early, plus twice the time of the slowest recent one.
+_EARLY_SHARE: Final = 0.15
+_RECENT_POINTS: Final = 5
 
 
 class Archiver:
@@ -42,7 +48,8 @@ class Archiver:
         self._archived_until = -math.inf
         self._counted_positions: list[int] = []
         self._running: asyncio.Task[None] | None = None
-        self._writing: asyncio.Task[None] | None = None
+        self._counting: asyncio.Task[None] | None = None
+        self._durations_ms = deque([0.0], maxlen=_RECENT_POINTS)
         for replica in node.replicas.values():
             replica.snapshotting.waits_for_archive = bool(interval_seconds)
 
@@ -74,6 +81,7 @@ class Archiver:
         """Archive from the moment that the node serves."""
         if self._interval_ms:
             self._running = asyncio.create_task(self._run())
+            self._counting = asyncio.create_task(self._keep_counting())
 
     async def stop(self) -> None:
         """Archive the rest, because the data may never be opened again.
@@ -82,27 +90,37 @@ class Archiver:
         """
         if self._running is None:
             return
-        tasks = [task for task in (self._running, self._writing) if task is not None]
+        tasks = [task for task in (self._running, self._counting) if task is not None]
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
-        if self._node.is_ready and not self._node.seal.sealed_for:
+        if self._node.is_ready and not self._node.is_held:
             now = read_wall_ms()
             self._writer.count(now)
             await run_transfer("archive", self._writer.write_point(now, is_urgent=True), STOP_SECONDS)
 
     @property
     def _is_responsible(self) -> bool:
-        return self._node.replicas[1].partition.is_leading and not self._node.seal.sealed_for
+        return self._node.replicas[1].partition.is_leading and not self._node.is_held
 
     async def _run(self) -> None:
         while not self._node.is_ready or self._node.find_leader(1) is None:
             await asyncio.sleep(_READY_POLL_SECONDS)
-        time = read_wall_ms()
         while True:
-            if self._is_responsible:
-                await self._archive(time)
+            # A new leader does not know how old the last restore point is, and a move's target has none.
+            while not self._is_responsible:
+                await asyncio.sleep(_POLL_SECONDS)
+            await self._archive(time := read_wall_ms())
+            pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
+            while 0 < (left := time + pause_ms - read_wall_ms()) <= pause_ms and self._is_responsible:
+                await asyncio.sleep(left / 1000)
+
+    async def _keep_counting(self) -> None:
+        """Count at round times, also while a slow store takes several intervals."""
+        while True:
             time = await self._wait_for_interval()
+            if self._is_responsible and self._node.is_ready:
+                self._count(time)
 
     async def _wait_for_interval(self) -> int:
         """Return the next multiple of the interval once it has come, or the time if the clock has jumped back."""
@@ -111,21 +129,29 @@ class Archiver:
             await asyncio.sleep(left / 1000)
         return min(due, read_wall_ms())
 
-    async def _archive(self, time: int) -> None:
+    def _count(self, time: int) -> None:
         positions = [replica.log.last_position for replica in self._node.replicas.values()]
         if positions != self._counted_positions:
             self._counted_positions = positions
             self._writer.count(time)
+
+    async def _archive(self, time: int) -> None:
+        began = monotonic()
+        self._count(time)
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
         with suppress(RequestFailed):
             is_due = is_due or await self._writer.find_unwritten_change() is not None
-        # Counting goes on while a slow store takes several intervals.
-        if is_due and (self._writing is None or self._writing.done()):
+        if is_due:
             await asyncio.sleep(_SETTLE_SECONDS)
-            self._writing = asyncio.create_task(self._write(time))
+        if is_due and not self._node.is_held:
+            self._failure = await run_transfer("archive", self._writer.write_point(time))
+            if self._failure is None:
+                self._archived_until = time
+                self._durations_ms.append(1000 * (monotonic() - began))
 
-    async def _write(self, time: int) -> None:
-        self._failure = await run_transfer("archive", self._writer.write_point(time))
-        if self._failure is None:
-            self._archived_until = time
+
+def find_pause_ms(interval_ms: int, duration_ms: float) -> int:
+    """Return the time between two restore points, so that one is stored before the last is an interval old."""
+    # A slow store gets at most twice the requests. More would not help: each is as old as its upload took.
+    return int(max((1 - _EARLY_SHARE) * interval_ms - 2 * duration_ms, interval_ms / 2))

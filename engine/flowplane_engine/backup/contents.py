@@ -193,6 +193,7 @@ class Reason(StrEnum):
     NEWER_FORMAT = "newer_format"
     OTHER_PARTITIONS = "other_partitions"
     ERASURES_LOCKED = "erasures_locked"
+    REPLACED = "replaced"
     NOT_SEALED = "not_sealed"
     FOLDER_NOT_EMPTY = "folder_not_empty"
     DATA_NOT_KEPT = "data_not_kept"

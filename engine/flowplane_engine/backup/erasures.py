@@ -84,7 +84,7 @@ class ErasureCopy:
         try:
             sealed = Sealer(settings.sealing_keys).seal(ERASURES_FILE, msgspec.json.encode(erasures))
             (folder / ERASURES_FILE).write_bytes(sealed)
-            await Transfer(StoreErasures(), settings.store, str(folder)).run()
+            await Transfer(StoreErasures(), settings.store, str(folder), settings.placement).run()
         finally:
             shutil.rmtree(folder, ignore_errors=True)
         self._uploaded, self.uploaded_ids = changed_at, tuple(it.id for it in erasures if not it.clean_at)

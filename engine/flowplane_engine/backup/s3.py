@@ -25,7 +25,7 @@ _POLL_SECONDS: Final = 0.5
 def _run(transfer: Transfer) -> None:
     task = transfer.task
     prefix = task.source.prefix if isinstance(task, Download) else transfer.store.prefix
-    archive = Archive(Bucket(transfer.store), prefix, Path(transfer.folder))
+    archive = Archive(Bucket(transfer.store), prefix, Path(transfer.folder), transfer.placement)
     match task:
         case FindNewest():
             archive.find_newest(reads_content=task.reads_content)

@@ -56,6 +56,7 @@ class Transfer(msgspec.Struct, frozen=True):
     task: FindNewest | Append | Download | StoreErasures
     store: StoreSettings
     folder: str
+    placement: int | None = None
 
     async def run(self) -> None:
         """Run the transfer to completion. Cancelling stops the subprocess.

@@ -42,13 +42,13 @@ from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.support.clock import read_wall_ms
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from flowplane_engine.backup.erasures import ErasureCopy
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.node import Node
-    from flowplane_engine.storage.backup_location import StoreSettings
+    from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
@@ -83,19 +83,18 @@ class BackupWriter:
         self,
         node: Node,
         versions: DataVersions,
-        store: StoreSettings | None,
+        settings: Settings,
         view: ViewData,
         erasures: ErasureCopy,
-        *,
-        writes_points: bool,
     ) -> None:
+        self.on_replaced: Callable[[], None] = lambda: None
         self._view = view
         self._erasures = erasures
         self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
-        self._store = store
-        self._writes_points = writes_points
+        self._store, self._placement = settings.store, settings.placement
+        self._writes_points = bool(settings.archive_interval_seconds)
         self._counts: list[Counts] = []
         self._writing = asyncio.Lock()
 
@@ -146,6 +145,8 @@ class BackupWriter:
         except BaseException as error:
             # The next attempt asks the store first, and so fails before it has exported anything.
             self._last_written = None
+            if isinstance(error, TransferFailed) and error.reason is Reason.REPLACED:
+                self.on_replaced()
             if isinstance(error, _EXPORT_ERRORS):
                 reason = Reason.DISK_FULL if self._node.capacity.disk.is_low else Reason.NODE_FAILED
                 raise TransferFailed(reason) from error
@@ -293,7 +294,7 @@ class BackupWriter:
     async def _transfer(self, task: FindNewest | Append, folder: Path) -> None:
         if self._store is None:
             raise TransferFailed(Reason.NO_STORE)
-        await Transfer(task, self._store, str(folder)).run()
+        await Transfer(task, self._store, str(folder), self._placement).run()
 
     @contextmanager
     def _scratch_folder(self) -> Iterator[Path]:

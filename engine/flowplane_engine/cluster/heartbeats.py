@@ -59,6 +59,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         load: the share of a core that it has used lately.
         served_jobs: see `ReadyJobs.list_served`.
         seal, quiet_for: see `SealSwitch`.
+        replaced_by: see `Node`.
     """
 
     node_id: int
@@ -82,6 +83,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     served_jobs: frozenset[int] = frozenset()
     seal: Seal = NO_SEAL
     quiet_for: int = 0
+    replaced_by: int = 0
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

@@ -203,6 +203,11 @@ class ClusterNode(Node):
         self._replicas_may_run.set()
         self._has_news.set()
 
+    def halt(self, owner: int) -> None:
+        """See `Node`. The others hear of it at once."""
+        super().halt(owner)
+        self._has_news.set()
+
     async def run(self) -> None:
         """See `Node`."""
         assert self.serve_forwarded is not None
@@ -282,6 +287,7 @@ class ClusterNode(Node):
             served_jobs=self._served_jobs,
             seal=self.seal.current,
             quiet_for=self.seal.quiet_for,
+            replaced_by=self.replaced_by,
         )
 
     async def _tick(self) -> None:
@@ -314,6 +320,7 @@ class ClusterNode(Node):
         heartbeat = heartbeats.decode_heartbeat(message)
         if heartbeat.node_id == self.layout.node_id:
             return
+        self.hear_of_owner(heartbeat.replaced_by)
         self.seal.follow(heartbeat.seal)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         self._missing_since.pop(heartbeat.node_id, None)

@@ -133,6 +133,11 @@ class Exporter:
         self.journal.store_lost(self.export.id, other.lost_count)
         self.follow_active()
 
+    def recall_position(self, content: bytes) -> None:
+        """Take `sent` from this view's own document. The file lacks it, and a move would repeat much without it."""
+        if not self.sent and not self._position.is_copying:
+            self.sent = msgspec.msgpack.decode(content, type=_Replicated).sent
+
     def follow_active(self) -> None:
         """As a standby, skip the entries that the active view has sent."""
         if reached := self.journal.milestones.find_before(self.sent):

@@ -136,7 +136,7 @@ class EventLog:
         return min(MAX_BYTES, (self._node.capacity.disk.spare_bytes + (self.head.size if self.head else 0)) // 4)
 
     def _check_seal(self) -> None:
-        if self._node.seal.current.sealed_for:
+        if self._node.is_held:
             raise Refused("The cluster is moving.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
     def _check_room(self) -> None:

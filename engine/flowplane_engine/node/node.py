@@ -60,6 +60,8 @@ class Node(ABC):
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
         view_report: what this node tells the others of its view; None if it runs without views.
+        replaced_by: the placement as which the cluster runs elsewhere, or 0.
+        hear_of_owner: gets that number from each other node.
     """
 
     def __init__(
@@ -74,6 +76,8 @@ class Node(ABC):
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.seal = SealSwitch(replicas.values(), folder, self.tracing)
+        self.replaced_by = 0
+        self.hear_of_owner: Callable[[int], None] = lambda _: None
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
@@ -102,6 +106,17 @@ class Node(ABC):
     @abstractmethod
     def stop(self) -> None:
         """Write the open batches and let `run` return."""
+
+    def halt(self, owner: int) -> None:
+        """Run nothing more, because the cluster runs elsewhere."""
+        self.replaced_by = owner
+        for replica in self.replicas.values():
+            replica.partition.halt()
+
+    @property
+    def is_held(self) -> bool:
+        """Whether it is sealed or replaced."""
+        return bool(self.seal.sealed_for or self.replaced_by)
 
     # For the gateway --------------------------------------------------------------------------------------------------
 
@@ -196,7 +211,7 @@ class Node(ABC):
     @property
     def state(self) -> str:
         """The node's state, as one word."""
-        if self._is_stopping:
+        if self._is_stopping or self.replaced_by:
             return "stopping"
         if self.problem:
             return "blocked"

@@ -23,7 +23,14 @@ class HasPosition(Protocol):
 class Positions(Part):
     """A position is deleted with its owner."""
 
-    def __init__(self, kind: str, find_owners: Callable[[], Mapping[str, HasPosition]]) -> None:
+    def __init__(
+        self,
+        kind: str,
+        find_owners: Callable[[], Mapping[str, HasPosition]],
+        recall: Callable[[str, bytes], None] = lambda *_: None,
+    ) -> None:
+        """`recall` gets each document that is no newer than its owner's position."""
+        self._recall = recall
         self.kind = kind
         self._find_owners = find_owners
         self._seen = self._read_all()
@@ -45,7 +52,10 @@ class Positions(Part):
     def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
         owner = self._find_owners().get(document_id)
-        if not owner or not content or (origin is Origin.REPLICA and owner.dump_position()):
+        if not owner or not content:
+            return False
+        if origin is Origin.REPLICA and owner.dump_position():
+            self._recall(document_id, content)
             return False
         owner.load_position(content)
         return True

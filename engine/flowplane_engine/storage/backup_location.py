@@ -58,6 +58,11 @@ def _parse_time(text: str) -> int:
     return moment
 
 
+def parse_owner(content: bytes) -> int | None:
+    """Return the number in the object `Keys.owner`, or None if it has anything else."""
+    return int(content) if re.fullmatch(rb"\s*\d{1,18}\s*", content) else None
+
+
 def to_datetime(time: int) -> datetime:
     """Convert milliseconds since 1970."""
     return _EPOCH + time * _MILLISECOND
@@ -83,6 +88,11 @@ class Keys:
     def erasures(self) -> str:
         """The sealed erasures, which every restore applies."""
         return f"{self.prefix}/erasures/sealed"
+
+    @property
+    def owner(self) -> str:
+        """The number of the placement that may run, which the control plane writes."""
+        return f"{self.prefix}/owner"
 
     def backup(self, number: int) -> str:
         """Return a backup's folder."""

@@ -21,6 +21,7 @@ class Problem(Enum):
     DATA_NOT_KEPT = "data_not_kept", 12
     OUT_OF_MEMORY = "out_of_memory", 13
     PARTITIONS_ADDED = "partitions_added", 14
+    REPLACED = "replaced", 15
 
     def __init__(self, code: str, exit_code: int) -> None:
         self.code = code

@@ -83,11 +83,6 @@ class View:
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
 
-    @property
-    def is_sending_commands(self) -> bool:
-        """Whether a repair or a source waits for the engine."""
-        return self.repairs.is_sending or any(it.is_taking for it in self.sources.readers.values())
-
     def reload(self) -> None:
         """As a standby, read the settings again."""
         for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):

@@ -89,9 +89,9 @@ class ViewProcess:
                 for task in done:
                     task.result()
             view.exports.stop_sending()
-            # Without the engine's answers, repairs and sources could not tell which commands it has taken.
+            # Without the engine's answers, a repair could not tell which commands it has taken.
             deadline = time.monotonic() + _ANSWER_SECONDS
-            while view.is_sending_commands and time.monotonic() < deadline:
+            while view.repairs.is_sending and time.monotonic() < deadline:
                 await asyncio.sleep(_POLL_SECONDS)
             await cancel_all(tasks)
 

@@ -88,7 +88,11 @@ async def start_view(
 def _list_other_parts(view: View) -> list[Part]:
     return [
         Positions(OFFSETS, lambda: view.sources.readers),
-        Positions(EXPORTED, lambda: view.exports.exporters),
+        Positions(
+            EXPORTED,
+            lambda: view.exports.exporters,
+            lambda key, content: view.exports.exporters[key].recall_position(content),
+        ),
         *(Rows(view.database, table) for table in REPLICATED_TABLES),
     ]
 

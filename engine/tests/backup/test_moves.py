@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 from tests.backup.moves import is_listening, launched, post, seal, unseal, wait_for_prefetch, wait_until_sealed
-from tests.backup.store import back_up
+from tests.backup.store import back_up, with_limit
 from tests.cluster.client import Client, wait_until
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
@@ -113,9 +113,10 @@ def test_a_node_moves_under_load_with_its_port_history_and_export(tmp_path, pref
 def test_a_cluster_moves_under_load_with_a_kill_at_each_step(tmp_path, prefix, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
     options = *OPTIONS, "--archive-interval=30"
+    never = with_limit("app.fence", "POLL_SECONDS", 10**6)
     with (
         receiver,
-        Cluster(tmp_path / "source", *options, *prefix.options, "--placement=0") as source,
+        Cluster(tmp_path / "source", *options, *prefix.options, "--placement=0", program=never) as source,
         ExitStack() as stack,
     ):
         arrival = *options, *prefix.restoring(2), "--prefetch=1", "--placement=1"
@@ -144,11 +145,14 @@ def test_a_cluster_moves_under_load_with_a_kill_at_each_step(tmp_path, prefix, m
             assert (any(map(is_listening, clients.nodes.values())), list_exported(receiver)) == (False, sent)
             target.wait_until(lambda: post(target.nodes[3], "unseal", 1) == 200)
             target.nodes[3].kill()
-            source.stop_all()
+            # Only the restarted node asks, and it tells the others.
+            prefix.write("owner", b"1")
+            assert [node.wait() for node in source.nodes.values()] == [15] * 3
             load.advance()
 
         expected = {f"{key}-started" for key in load.check()}
         target.wait_until(lambda: expected <= {it for _, it in list_exported(receiver)})
+        assert "Traceback" not in clients.errors()
         assert len({name for name, _ in list_exported(receiver)}) == 1
         events = stack.enter_context(ViewClient(target.nodes[1].port)).ask("events")
         assert ([it["id"] for it in events["items"]], events["view"].get("gaps", [])) == (["before"], [])

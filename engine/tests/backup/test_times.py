@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta, timezone
 from unittest.mock import ANY
 
 import pytest
+from flowplane_engine.backup.archiving import find_pause_ms
 from flowplane_engine.backup.cut import find_position, read_batches
 from flowplane_engine.storage.records import RecordWriter
 from pyzeebe.proto import gateway_pb2 as pb
@@ -70,7 +71,6 @@ def test_a_restore_point_counts_what_is_running_and_holds_no_workflow_data(archi
     point = find_point(prefix, moment)
     expected = {"instances": 7, "jobs": 3, "timers": 2, "subscriptions": 1, "incidents": 1, "processes": 3}
     assert point["counts"][-1] == {"at": ANY, **expected}
-    assert point["taken_at"] % 1000 == 0
     assert not any(word in json.dumps(prefix.points()) for word in ("canary", "sleeper", "confirmed"))
 
 
@@ -196,3 +196,8 @@ def test_a_batch_from_a_clock_that_was_ahead_does_not_end_a_restore():
     positions = [find_position(read_batches(records, 10), time_ms) for time_ms in (99, 100, 250, 300)]
 
     assert positions == [0, 11, 13, 14]
+
+
+@pytest.mark.parametrize("upload_ms", [1000, 10_000, 30_000])
+def test_a_restore_point_begins_early_enough_for_its_upload(upload_ms):
+    assert 30_000 <= find_pause_ms(60_000, upload_ms) <= 60_000 - upload_ms

@@ -194,3 +194,13 @@ def test_the_token_cache_is_bounded(verifier, issuer, monkeypatch):
         verifier.authorize(f"Bearer {issuer.token(jti=str(number))}")
 
     assert len(verifier._grants) == 3
+
+
+def test_tokens_of_earlier_audiences_open_what_they_did(issuer):
+    verifier = TokenVerifier(issuer.path, AUDIENCE, ("a", "b"))
+
+    scopes = [verifier.read_scopes(f"Bearer {issuer.token(aud=it, scope='x')}") for it in (AUDIENCE, "b", "a/view")]
+
+    assert scopes == [None, None, {"x"}]
+    with pytest.raises(RpcError, match="another engine"):
+        verifier.authorize(f"Bearer {issuer.token(aud='c')}")

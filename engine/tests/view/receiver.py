@@ -30,6 +30,12 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_header("location", receiver.url("/elsewhere"))
         self.end_headers()
 
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("content-length", str(len(page := self.server.page)))
+        self.end_headers()
+        self.wfile.write(page)
+
     def log_message(self, *_):
         """Keep the tests' output clean."""
 
@@ -46,6 +52,7 @@ class Receiver(ThreadingHTTPServer):
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._tls.load_cert_chain(self.certificate, key)
         self.requests, self.statuses, self.connections = [], {}, 0
+        self.page = b""
         self.may_respond = threading.Event()
 
     def __enter__(self):

@@ -37,6 +37,7 @@ EXITS = {
     12: ("data_not_kept", "its data is newer than requested, and the earlier data was not kept"),
     13: ("out_of_memory", "its data does not fit into its memory"),
     14: ("partitions_added", "the cluster has more partitions, which the node runs from its next start"),
+    15: ("replaced", "the cluster now runs in another region"),
 }
 _RESTORE_EXITS = frozenset({10, 11, 12})
 

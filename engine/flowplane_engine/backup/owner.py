@@ -1,0 +1,98 @@
+"""Finds out which placement may run. It is asked too often for a subprocess, and the S3 library is too large."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import hmac
+import io
+import socket
+import time
+from contextlib import suppress
+from functools import cache
+from http import HTTPStatus
+from http.client import HTTPException, HTTPResponse
+from types import SimpleNamespace
+from typing import Annotated, Final, cast
+from urllib.parse import SplitResult, urlsplit
+
+import msgspec
+
+from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
+from flowplane_engine.support.trust import make_client_context
+
+_TIMEOUT_SECONDS: Final = 3.0
+_MAX_RESPONSE_BYTES: Final = 64 * 1024
+_ERRORS: Final = (OSError, HTTPException, ValueError, OverflowError, RecursionError, msgspec.MsgspecError)
+_find_context = cache(make_client_context)
+
+
+class _Answer(msgspec.Struct):
+    placement: Annotated[int, msgspec.Meta(ge=0, lt=10**18)]
+
+
+class OwnerLookup:
+    """Asks the store, or else a URL."""
+
+    def __init__(self, store: StoreSettings | None, url: str) -> None:
+        self._store = store
+        self._url = url
+
+    async def find(self) -> int | None:
+        """Return the number, 0 if the store has none, or None without a usable answer."""
+        with suppress(*_ERRORS):
+            if self._store is not None and (number := await self._ask_store(self._store)) is not None:
+                return number
+        with suppress(*_ERRORS):
+            if self._url:
+                status, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
+                return msgspec.json.decode(body, type=_Answer).placement if status == HTTPStatus.OK else None
+        return None
+
+    async def _ask_store(self, store: StoreSettings) -> int | None:
+        status, body = await _get(url := _locate(store), _sign(url, store))
+        if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
+            return 0
+        return parse_owner(body) if status == HTTPStatus.OK else None
+
+
+def _locate(store: StoreSettings) -> SplitResult:
+    url, key = urlsplit(store.endpoint), Keys(store.prefix).owner
+    # Amazon's global address only redirects to a bucket's region.
+    host = f"s3.{store.region}.amazonaws.com" if url.netloc == "s3.amazonaws.com" else url.netloc
+    if store.is_path_style:
+        return url._replace(netloc=host, path=f"/{store.bucket}/{key}")
+    return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
+
+
+def _sign(url: SplitResult, store: StoreSettings) -> dict[str, str]:
+    """Return the headers of a GET with AWS's signature version 4."""
+    now, no_body = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256().hexdigest()
+    headers = {"host": url.netloc, "x-amz-content-sha256": no_body, "x-amz-date": now}
+    names, scope = ";".join(headers), f"{now[:8]}/{store.region}/s3/aws4_request"
+    request = "\n".join(["GET", url.path, "", *map(":".join, headers.items()), "", names, no_body])
+    text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(request.encode()).hexdigest()])
+    signature = f"AWS4{store.secret_key}".encode()
+    for part in (*scope.split("/"), text):
+        signature = hmac.digest(signature, part.encode(), "sha256")
+    proof = f"Credential={store.access_key}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
+    return headers | {"authorization": f"AWS4-HMAC-SHA256 {proof}"}
+
+
+async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, bytes]:
+    """Return a response's status and body. A thread could not be stopped while a server answers slowly."""
+    tls = _find_context() if url.scheme == "https" else None
+    target = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    lines = [f"GET {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
+    content = b""
+    async with asyncio.timeout(_TIMEOUT_SECONDS):
+        reader, writer = await asyncio.open_connection(url.hostname, url.port or (443 if tls else 80), ssl=tls)
+        try:
+            writer.write("\r\n".join(lines).encode())
+            while piece := await reader.read(_MAX_RESPONSE_BYTES - len(content)):
+                content += piece
+        finally:
+            writer.transport.abort()
+    with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
+        response.begin()
+        return response.status, response.read(_MAX_RESPONSE_BYTES)
