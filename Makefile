@@ -188,7 +188,7 @@ chaos-kills: setup-development
 
 chaos-nodes: setup-development
 	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py \
-		tests/e2e/test_growth.py $(ARGS)
+		tests/e2e/test_growth.py tests/e2e/test_closing.py $(ARGS)
 
 chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)

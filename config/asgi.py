@@ -15,7 +15,7 @@ from urllib.parse import quote
 from weakref import WeakValueDictionary
 
 from hypercorn.middleware import AsyncioWSGIMiddleware
-from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCallable, HTTPScope, Scope
+from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCallable, ASGISendEvent, HTTPScope, Scope
 
 from config import wsgi  # sets Django up, which the imports below need
 from config.web.observability import is_private_var
@@ -35,6 +35,10 @@ _pdfs = asyncio.Semaphore(1)
 # gets two. A view serves one request at a time anyway.
 _view_threads = ThreadPoolExecutor(6, thread_name_prefix="view")
 _view_requests: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+# A download holds one of those threads for as long as its client reads. Further ones wait here.
+_downloads = asyncio.Semaphore(3)
+_STALLED_SECONDS = 60
+_DOWNLOAD_PATHS = ("/view/download", "/organization/export", "/accounts/export", "/current/export", "/me/export")
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
@@ -67,6 +71,8 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
                 while (await receive_checked()).get("more_body"):
                     pass  # an earlier response would close the whole connection
                 await _refuse(problem, send)
+            elif limit is _downloads:
+                await _download(_normalize(scope), receive_checked, send)
             else:
                 await (_ask_view if is_for_view else _django)(_normalize(scope), receive_checked, send)
     except EOFError:
@@ -87,8 +93,32 @@ async def _ask_view(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCa
     )
 
 
+async def _download(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
+    """Stream a response until its client leaves or stops reading. The server would let it keep its thread."""
+    disconnect: asyncio.Future[ASGIReceiveEvent] | None = None
+
+    async def send_while_connected(event: ASGISendEvent) -> None:
+        nonlocal disconnect
+        # The request has been read, so the only event left is its end.
+        disconnect = disconnect or asyncio.ensure_future(receive())
+        if disconnect.done():
+            raise EOFError
+        try:
+            await asyncio.wait_for(send(event), _STALLED_SECONDS)
+        except TimeoutError:
+            raise EOFError from None
+
+    try:
+        await _ask_view(scope, receive, send_while_connected)
+    finally:
+        if disconnect:
+            disconnect.cancel()
+
+
 def _limit_of(scope: HTTPScope) -> asyncio.Semaphore | None:
     """Return the limit that this request must wait for, if any."""
+    if scope["path"].endswith(_DOWNLOAD_PATHS):
+        return _downloads
     if (cluster_id := cluster_of(scope["path"])) is not None:
         return _view_requests.setdefault(cluster_id, asyncio.Semaphore(2))
     if scope["path"].startswith("/accounts/oidc/"):

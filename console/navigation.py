@@ -114,6 +114,7 @@ def account_links(request: HttpRequest) -> list[Link]:
         ("E-mail addresses", "account_email", True),
         ("Sessions", "usersessions_list", True),
         ("Second factor", "mfa_index", bool(settings.MFA_SUPPORTED_TYPES)),
+        ("Export or close", "console:account_close", True),
     )
     urls = ((title, reverse(page)) for title, page, is_offered in pages if is_offered)
     return [Link(title, url, request.path.startswith(url)) for title, url in urls]

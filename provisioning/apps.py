@@ -9,7 +9,9 @@ class ProvisioningConfig(AppConfig):
         from provisioning.services import alert_mails  # noqa: PLC0415 - it imports models
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
+        from tenants.services import closures  # noqa: PLC0415 - as above
 
         alert_mails.register_topics()
         mails.register_topic()
         actions.register_topic()
+        closures.register_topic()

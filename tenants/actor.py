@@ -7,8 +7,8 @@ from enum import StrEnum
 from uuid import UUID
 
 from common.errors import NotPermitted
-from tenants.errors import OrganizationSuspended
-from tenants.roles import API_SCOPES, KEPT_WHILE_SUSPENDED, OperatorRole, Permission
+from tenants.errors import BeingClosed, OrganizationSuspended
+from tenants.roles import API_SCOPES, KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, OperatorRole, Permission
 
 
 class PrincipalKind(StrEnum):
@@ -30,7 +30,8 @@ class Actor:
         source_address: the client's IP address, or "" for the system.
         request_id: correlates the audit events and log lines of one request.
         suspension_reason: why an operator has suspended the member's organization, or "".
-        withheld: the role's permissions that the suspension takes away.
+        is_closing: the member's organization is being closed.
+        withheld: the role's permissions that the suspension or the closure takes away.
         operator_roles: empty outside the operator site and the operator API.
     """
 
@@ -42,11 +43,14 @@ class Actor:
     source_address: str = ""
     request_id: str = ""
     suspension_reason: str = ""
+    is_closing: bool = False
     withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
 
     def require(self, permission: Permission) -> None:
         """Raise `NotPermitted`, naming the permission, unless the actor has it."""
+        if self.is_closing and permission not in KEPT_WHILE_CLOSING:
+            raise BeingClosed.of("organization")
         if self.suspension_reason and permission not in KEPT_WHILE_SUSPENDED:
             raise OrganizationSuspended.because(self.suspension_reason)
         if permission not in self.permissions:
@@ -54,7 +58,7 @@ class Actor:
 
     def for_revoking(self) -> Actor:
         """Return the actor with its whole role. A suspended team must be able to take an intruder's access away."""
-        return replace(self, permissions=self.permissions | self.withheld, suspension_reason="")
+        return replace(self, permissions=self.permissions | self.withheld, suspension_reason="", is_closing=False)
 
     def require_role(self, *roles: OperatorRole) -> None:
         """Raise `NotPermitted` unless this is an operator with one of these roles."""

@@ -90,3 +90,14 @@ class OrganizationSuspended(NotPermitted):
     def because(cls, reason: str) -> OrganizationSuspended:
         """Return the error with the operator's reason."""
         return cls(f"An operator has suspended this organization, and only an operator can lift that. Reason: {reason}")
+
+
+class BeingClosed(NotPermitted):
+    """The organization or the account is being closed."""
+
+    code = "being_closed"
+
+    @classmethod
+    def of(cls, kind: str) -> BeingClosed:
+        """Return the error for an `organization` or an `account`."""
+        return cls(f"This {kind} is being closed. The console shows whether that can still be undone.")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from typing import Any, ClassVar
+from typing import Any, ClassVar, cast
 
 from django.contrib.auth.base_user import AbstractBaseUser, BaseUserManager
 from django.contrib.auth.models import PermissionsMixin
@@ -53,6 +53,8 @@ class User(AbstractBaseUser, PermissionsMixin):
     )
     # Those that the user owned or administered when they were suspended. Leaving one does not change this.
     suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
+    # Set while the account has a `Closure`, so that a request needs no query for that.
+    closes_at = models.DateTimeField(null=True, editable=False)
 
     objects = UserManager()
 
@@ -64,6 +66,11 @@ class User(AbstractBaseUser, PermissionsMixin):
         constraints = [models.UniqueConstraint(Lower("email"), name="user_email_any_case")]
 
     def __str__(self) -> str:
+        return self.email
+
+    @property
+    def name(self) -> str:
+        """What an operator's action calls the account."""
         return self.email
 
     @property
@@ -103,6 +110,8 @@ class Organization(models.Model):
     support_sees_variables = models.BooleanField(default=False, db_default=False, editable=False)
     # Set by the first transfer of ownership. The organization keeps counting against this user's limit.
     first_owner_id = models.UUIDField(null=True, editable=False)
+    # Set while it has a `Closure`, also a completed one. Nothing is charged after this time.
+    closes_at = models.DateTimeField(null=True, editable=False)
 
     class Meta:
         indexes = [models.Index(fields=["first_owner_id"], name="organization_first_owner")]
@@ -239,6 +248,65 @@ class CredentialSecret(OwnedByOrganization):
         return f"{self.prefix}…"
 
 
+class ClosureState(models.TextChoices):
+    """How far a closure is. Only a scheduled one can be undone, which deletes its row."""
+
+    SCHEDULED = "scheduled"
+    DELETING = "deleting", "Deleting clusters and backups"
+    SETTLING = "settling", "Settling invoices"
+    COMPLETED = "completed"
+
+
+class Closure(models.Model):
+    """The closing of an organization or an account, and then its report. The id opens that report without sign-in."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    organization = models.OneToOneField(Organization, null=True, on_delete=models.PROTECT, related_name="+")
+    # No foreign key, because the report outlives the user's row.
+    account_id = models.UUIDField(null=True, unique=True)
+    state = models.CharField(max_length=12, choices=ClosureState.choices, default=ClosureState.SCHEDULED)
+    requester_id = models.CharField(max_length=64)
+    is_by_operator = models.BooleanField(verbose_name="by an operator")
+    reason = models.CharField(max_length=MAX_REASON_LENGTH, blank=True)
+    created_at = models.DateTimeField(db_default=Now(), editable=False, db_index=True)
+    undo_until = models.DateTimeField()
+    due_at = models.DateTimeField(null=True, db_index=True, verbose_name="next check")
+    waits_for = models.TextField(blank=True)
+    expected_at = models.DateTimeField(null=True, verbose_name="should go on by")
+    completed_at = models.DateTimeField(null=True)
+    # `removed` and `kept`: sentences with counts, and never a name.
+    report = models.JSONField(default=dict)
+
+    objects = OrganizationQuerySet.as_manager()
+
+    class Meta:
+        constraints = [
+            models.CheckConstraint(
+                condition=Q(organization=None, account_id__isnull=False)
+                | Q(organization__isnull=False, account_id=None),
+                name="closure_of_one",
+            )
+        ]
+
+    def __str__(self) -> str:
+        return f"Closure of {self.kind} {str(self.subject_id)[:6]}"
+
+    @property
+    def kind(self) -> str:
+        """What it closes."""
+        return "organization" if self.organization_id else "account"
+
+    @property
+    def subject_id(self) -> uuid.UUID:
+        """The id of the organization or the user."""
+        return cast(uuid.UUID, self.organization_id or self.account_id)
+
+    @property
+    def report_path(self) -> str:
+        """The page with its progress and its report."""
+        return f"/closures/{self.pk}"
+
+
 class SigningKey(models.Model):
     """A key pair that signs access tokens. The private key is encrypted with the installation's master key.
 
@@ -259,7 +327,7 @@ class SigningKey(models.Model):
 
 
 class AuditEvent(models.Model):
-    """An audit event, written in the same transaction as its change. Never updated or deleted.
+    """An audit event, written in the same transaction as its change. Never deleted; only a closure pseudonymizes it.
 
     `changes` maps a field name to `[before, after]`. It never contains secrets or workflow data.
     """
@@ -329,6 +397,7 @@ class MailKind(models.TextChoices):
     PRICES_RAISED = "prices_raised"
     CHARGE_FAILED = "charge_failed"
     OPERATOR_ACTION = "operator_action"
+    CLOSURE = "closure"
 
 
 class OutgoingMail(models.Model):

@@ -11,6 +11,7 @@ class Permission(StrEnum):
     ORGANIZATION_READ = "organization:read"
     ORGANIZATION_UPDATE = "organization:update"
     ORGANIZATION_TRANSFER = "organization:transfer"
+    ORGANIZATION_CLOSE = "organization:close"
     MEMBERS_READ = "members:read"
     MEMBERS_WRITE = "members:write"
     CLUSTERS_READ = "clusters:read"
@@ -83,7 +84,7 @@ _ADMIN = (
 )
 
 PERMISSIONS: dict[Role, frozenset[Permission]] = {
-    Role.OWNER: _ADMIN | {Permission.ORGANIZATION_TRANSFER},
+    Role.OWNER: _ADMIN | {Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE},
     Role.ADMIN: _ADMIN,
     Role.DEVELOPER: _DEVELOPER,
     Role.BILLING: _BILLING,
@@ -113,6 +114,8 @@ API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 VIEW_SCOPES = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
 # A suspended organization's members can still read, pay, and grant or revoke support access.
 KEPT_WHILE_SUSPENDED = _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.ORGANIZATION_UPDATE}
+# Its engines are stopped and will not start again, so a closing organization has no workflows to show.
+KEPT_WHILE_CLOSING = KEPT_WHILE_SUSPENDED - {Permission.WORKFLOWS_READ}
 SUPPORT_ACCESS = frozenset({Permission.ORGANIZATION_READ, Permission.CLUSTERS_READ, Permission.WORKFLOWS_READ})
 
 

@@ -62,6 +62,9 @@ def organizations_of(actor: Actor) -> list[OrganizationEntry]:
         if actor.kind is not PrincipalKind.OPERATOR:
             return without_membership
     memberships = Membership.objects.filter(user_id=actor.principal_id).select_related("organization")
+    memberships = memberships.filter(
+        Q(user__closes_at=None) | Q(organization__closes_at__isnull=False, role=Role.OWNER)
+    )
     return without_membership + [
         OrganizationEntry(
             membership.organization_id,

@@ -23,7 +23,7 @@ from uuid import UUID
 from cryptography.fernet import Fernet, MultiFernet
 from django.conf import settings
 from django.db import connection, transaction
-from django.db.models import Exists, F, OuterRef, Q, QuerySet, Subquery
+from django.db.models import Case, Exists, F, OuterRef, Q, QuerySet, Subquery, Value, When
 from django.db.models.functions import Greatest, Now
 from joserfc import jwt
 from joserfc.errors import JoseError
@@ -32,7 +32,7 @@ from joserfc.jwk import RSAKey
 from common.errors import NotFound, Temporary
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
-from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken, OrganizationSuspended
+from tenants.errors import BeingClosed, InvalidClient, InvalidScope, InvalidTarget, InvalidToken, OrganizationSuspended
 from tenants.models import Audience, Credential, CredentialSecret, Organization, SigningKey
 from tenants.roles import API_SCOPES, VIEW_SCOPES, Permission
 from tenants.scoping import scope
@@ -49,6 +49,8 @@ LAST_USE_RESOLUTION = timedelta(minutes=1)
 # A token for a view serves one request. The rest is for an engine whose clock is ahead.
 VIEW_TOKEN_SECONDS = 60
 
+# Stands for the reason of a suspension, which never has a line break.
+_CLOSING = "closing\n"
 _NO_KEY = "No token can be issued yet: the installation is still creating its signing key."
 _ALPHABET = string.ascii_letters + string.digits
 _CLIENT_ID = re.compile(r"[A-Za-z0-9_-]{1,40}")
@@ -311,7 +313,8 @@ def _record_use(secret: CredentialSecret, source_address: str) -> None:
 
 
 def _suspension_of(organization_id: UUID | OuterRef) -> QuerySet[Organization, str]:
-    return Organization.objects.filter(Q(pk=organization_id)).values_list("suspension_reason", flat=True)
+    reason = Case(When(closes_at=None, then="suspension_reason"), default=Value(_CLOSING))
+    return Organization.objects.filter(Q(pk=organization_id)).values_list(reason, flat=True)
 
 
 def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
@@ -320,6 +323,8 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret, granted
     if found is None:
         raise Temporary(_NO_KEY)
     kid, now, suspension = found
+    if suspension == _CLOSING:
+        raise InvalidClient("This client's organization is being closed.")
     if suspension:
         raise InvalidClient("An operator has suspended this client's organization. The console says why.")
     issued_at = int(now.timestamp())
@@ -440,6 +445,8 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     if not organization_id:
         scope(organization_id=found.organization_id)
         found.suspension = _suspension_of(found.organization_id).get()
+    if found.suspension == _CLOSING:
+        raise BeingClosed.of("organization")
     if found.suspension:
         raise OrganizationSuspended.because(found.suspension)
     return cast(CredentialSecret, found)

@@ -16,7 +16,7 @@ from django.utils import timezone
 from tenants import services, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.auth.second_factor import ADDED_FACTOR_KEY
-from tenants.models import Audience, Credential, Invitation, Membership, Organization, User
+from tenants.models import Audience, Closure, Credential, Invitation, Membership, Organization, User
 from tenants.roles import Role, permissions_of
 from tenants.services import NewSecret
 
@@ -122,3 +122,8 @@ def sign_in_with_factor(client: Client, user: User) -> None:
     session = client.session
     session[ADDED_FACTOR_KEY] = app.pk
     session.save()
+
+
+def make_closure(**overrides: Any) -> Closure:
+    """Create the closure of an account that is gone."""
+    return Closure.objects.create(account_id=uuid4(), is_by_operator=False, undo_until=timezone.now(), **overrides)

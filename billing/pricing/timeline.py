@@ -45,6 +45,7 @@ class Timeline:
     own_books: Books
     plan_books: Books
     coupons: Sequence[tuple[datetime, RedeemedCoupon]]
+    closes_at: datetime = NEVER
 
     def cut(self, period: Period) -> list[Terms]:
         """Return the terms that cover the period, in order. Neighbours always differ."""
@@ -58,7 +59,7 @@ class Timeline:
         return parts
 
     def _list_changes(self) -> Iterator[datetime]:
-        yield self.created_at
+        yield from (self.created_at, self.closes_at)
         for plan in self.plans:
             yield from (plan.until, plan.trial_until or NEVER)
             for book in (*self.own_books.get(plan.slug, ()), *self.plan_books.get(plan.slug, ())):
@@ -69,6 +70,8 @@ class Timeline:
     def _find_terms(self, since: datetime, until: datetime) -> Terms:
         plan = next(plan for plan in self.plans if since < plan.until)
         prices = _find_prices(self.own_books, plan, since) or _find_prices(self.plan_books, plan, since)
+        if since >= self.closes_at:
+            prices = None  # also for storage that a region or a lock keeps for longer
         if prices and since < self.created_at:
             prices = replace(prices, monthly_fee=0, commitment=0)
         trial_until = plan.trial_until if plan.trial_until and since < plan.trial_until else None

@@ -53,6 +53,9 @@ class PaymentProvider(Protocol):
     def ensure_customer(self, organization_id: UUID, name: str) -> str:
         """Return the id of the organization's customer, even one that the database has lost. Create one if needed."""
 
+    def delete_customer(self, customer_id: str) -> None:
+        """Delete a customer with its cards. One that is already gone is no error."""
+
     def start_card_setup(self, customer_id: str, return_url: str) -> str:
         """Return the address of the provider's page on which a person enters a card."""
 

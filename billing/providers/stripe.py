@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import date, datetime
+from http import HTTPStatus
 from uuid import UUID
 
 import stripe
@@ -78,6 +79,15 @@ class StripeProvider:
             {"name": name, "metadata": {_ORGANIZATION_KEY: str(organization_id)}},
             {"idempotency_key": f"customer-{organization_id}"},
         ).id
+
+    @_calling()
+    def delete_customer(self, customer_id: str) -> None:
+        """Stripe keeps the customer's payments."""
+        try:
+            self._api.customers.delete(customer_id)
+        except stripe.InvalidRequestError as error:
+            if error.http_status != HTTPStatus.NOT_FOUND:
+                raise
 
     @_calling()
     def start_card_setup(self, customer_id: str, return_url: str) -> str:

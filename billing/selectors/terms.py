@@ -23,13 +23,19 @@ def load_terms(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, lis
 
     At most seven queries, for any number of organizations.
     """
-    created = dict(Organization.objects.filter(pk__in=currencies).values_list("pk", "created_at"))
+    rows = Organization.objects.filter(pk__in=currencies).values_list("pk", "created_at", "closes_at")
+    created, closes = {key: at for key, at, _ in rows}, {key: at for key, _, at in rows}
     plans = _load_plans(currencies, period)
     books = _load_books(currencies, period)
     coupons = _load_coupons(currencies, period)
     return {
         key: Timeline(
-            _to_second(created.get(key, NEVER)), plans[key], books[key, currency], books[None, currency], coupons[key]
+            _to_second(created.get(key, NEVER)),
+            plans[key],
+            books[key, currency],
+            books[None, currency],
+            coupons[key],
+            _to_second(closes.get(key) or NEVER),
         ).cut(period)
         for key, currency in currencies.items()
     }

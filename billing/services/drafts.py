@@ -46,7 +46,7 @@ def write_drafts(
             net=statement.net,
         )
         for organization_id, statement in statements.items()
-        if _needs_invoice(statement)
+        if needs_invoice(statement)
     ]
     set_parties_and_tax(drafts)
     Invoice.objects.bulk_create(drafts)
@@ -77,8 +77,8 @@ def _insert_lines(lines: Sequence[InvoiceLine]) -> None:
         cursor.execute(_INSERT_LINES, [json.dumps(rows, default=str)])
 
 
-def _needs_invoice(statement: MonthlyStatement) -> bool:
-    # An invoice over nothing is worth sending only as the record of where an adjustment went.
+def needs_invoice(statement: MonthlyStatement) -> bool:
+    """Return whether to invoice it. An invoice over nothing only serves as the record of where an adjustment went."""
     return statement.net > 0 or any(
         charge.amount for charge in statement.charges if charge.kind is ChargeKind.ADJUSTMENT
     )

@@ -25,6 +25,7 @@ TABS = {
         "tenants.User",
         "tenants.Invitation",
         "tenants.Credential",
+        "tenants.Closure",
         "billing.LimitException",
         "provisioning.Announcement",
     ),

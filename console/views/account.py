@@ -37,6 +37,8 @@ def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
 @user_page
 def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Create an organization and switch to it."""
+    if getattr(request.user, "closes_at", None):
+        return redirect("console:account_close")
     form = OrganizationForm(request.POST or None)
     if form.is_valid():
         create = partial(

@@ -7,6 +7,7 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
+from billing.documents.download import zip_response
 from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows import editing
@@ -15,6 +16,7 @@ from console.workflows.page import Json, ViewPage, find_item, view_page
 from provisioning import policy
 from provisioning.errors import NoView
 from provisioning.workflows.changes import kind_refusal
+from provisioning.workflows.download import download
 from tenants.roles import Permission
 
 
@@ -116,3 +118,10 @@ def _list_offers(page: ViewPage, exports: list[Json]) -> list[Json]:
         for name, form in FORMS.items()
         if not (form.is_single and form.kind in taken)
     ]
+
+
+@require_POST
+@view_page("exports", Permission.VARIABLES_READ)
+def download_all(page: ViewPage) -> HttpResponse:
+    """Send all that the view shows as one file."""
+    return zip_response(f"workflows-{page.cluster.row.pk}", download(page.actor, page.cluster))

@@ -28,6 +28,7 @@ urlpatterns = [
     path(f"{_VIEW}/sources/<slug:source_id>/edit", sources.source_edit, name="view_source_edit"),
     path(f"{_VIEW}/sources/<slug:source_id>/pause", sources.source_pause, name="view_source_pause"),
     path(f"{_VIEW}/sources/<slug:source_id>/delete", sources.source_delete, name="view_source_delete"),
+    path(f"{_VIEW}/download", exports.download_all, name="view_download"),
     path(f"{_VIEW}/exports", exports.export_list, name="view_exports"),
     path(f"{_VIEW}/exports/new", exports.export_new, name="view_export_new"),
     path(f"{_VIEW}/exports/<slug:export_id>/edit", exports.export_edit, name="view_export_edit"),

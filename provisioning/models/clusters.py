@@ -247,7 +247,7 @@ class Cluster(OwnedByOrganization):
     )
     # Empty unless an operator has suspended this very cluster.
     suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
-    # A copy, so that the lock on this row orders a change with its organization's suspension.
+    # A copy, so that the lock on this row orders a change with its organization's suspension or closure.
     is_organization_suspended = models.BooleanField(default=False, db_default=False, editable=False)
     resumes_when_lifted = models.BooleanField(default=False, db_default=False, editable=False)
     requested_restarts = models.PositiveIntegerField(default=0, db_default=0, editable=False)

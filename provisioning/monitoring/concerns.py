@@ -46,7 +46,7 @@ from provisioning.models import (
 )
 from provisioning.monitoring import capacity, installation
 from tenants import mail
-from tenants.models import OutgoingMail
+from tenants.models import Closure, OutgoingMail
 
 RELEASE_CHANGES = (OperationKind.UPGRADE, OperationKind.DOWNGRADE)
 # A verdict needs an operation's steps and its organization's history, so only the oldest without an error get one.
@@ -260,6 +260,7 @@ CONCERNS = {
             pk__in=mail.backlog(), created_at__lt=Now() - timedelta(seconds=installation.MAX_UNSENT_MAIL_SECONDS)
         ),
     ),
+    "closures": Concern("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
     "payments": Concern("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
     "numbers": Concern("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
 }

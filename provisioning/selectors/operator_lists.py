@@ -15,7 +15,7 @@ from provisioning.models import Cluster, Operation, Region
 from provisioning.selectors.clusters import with_operation
 from provisioning.selectors.operations import operations_across_organizations
 from tenants.actor import Actor
-from tenants.models import AuditEvent, Credential, Membership, Organization
+from tenants.models import AuditEvent, Closure, Credential, Membership, Organization, User
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import OperatorRole, Role
 
@@ -70,6 +70,8 @@ def _add_payment_states(rows: Sequence[Any]) -> None:
 
 
 ORGANIZATIONS = OperatorList(_select_organizations)
+USERS = OperatorList(User.objects.all, time_field="date_joined")
+CLOSURES = OperatorList(Closure.objects.all)
 CLUSTERS = OperatorList(lambda: with_operation(Cluster.objects.live()))
 CREDENTIALS = OperatorList(Credential.objects.all)
 REGIONS = OperatorList(Region.objects.all, time_field="")

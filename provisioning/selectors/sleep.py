@@ -25,6 +25,7 @@ IS_DEVELOPMENT = Q(stage=Stage.DEV, is_protected=False, drill_of=None)
 TEMPORARY_REASONS = (SleepReason.CALENDAR, SleepReason.BUDGET_AT_NIGHT, SleepReason.BUDGET)
 # In the changes of the operations with which an operator's suspension begins and ends. They overrule no sleep.
 OPERATOR_SUSPENSION = "suspended_by_operator"
+CLOSURE_SUSPENSION = "organization_closing"
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +92,7 @@ def is_asleep(state: SleepState, cluster: Cluster, overruled_at: datetime | None
 def find_overruled_at(cluster: Cluster) -> datetime | None:
     """Return when a person or a program last started or suspended the cluster. An undone deletion does neither."""
     operations = Operation.objects.filter(Q(kind=OperationKind.CREATE) | Q(changes__has_key="lifecycle"))
-    is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_key=OPERATOR_SUSPENSION)
+    is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_any_keys=(OPERATOR_SUSPENSION, CLOSURE_SUSPENSION))
     requested = operations.exclude(is_imposed).filter(cluster=cluster)
     deletions = (OperationKind.DELETE, OperationKind.UNDO_DELETION)
     latest: datetime | None = requested.exclude(kind__in=deletions).aggregate(at=Max("created_at"))["at"]

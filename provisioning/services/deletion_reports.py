@@ -19,6 +19,7 @@ from provisioning.domain.enums import BackupState, OperationKind, OperationState
 from provisioning.domain.placement import format_minute
 from provisioning.models import Backup, Cluster, Operation, OperationStep
 from tenants.db_time import database_now
+from tenants.models import Closure, ClosureState
 
 ARCHIVE = "Log archive"
 # An entry of `kept` is a name, which may be followed by this and a remark.
@@ -87,7 +88,9 @@ def update_deletion_report(
 
 
 def is_purged(row: Cluster) -> bool:
-    """Return whether a deleted cluster was deleted without an undo window, and so with its backups. Two queries."""
+    """Return whether a deleted cluster loses its backups: it had no undo window, or its organization is closed."""
+    if Closure.objects.filter(organization=row.organization_id, state=ClosureState.DELETING).exists():
+        return True
     operation = _deletion_of(row).first()
     if operation is None or row.drill_of_id is not None:
         return False

@@ -22,7 +22,7 @@ from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Orphan, Re
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.models import Organization
+from tenants.models import Closure, ClosureState, Organization
 from tenants.services.organizations import lock_organization
 
 # The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
@@ -344,6 +344,8 @@ def _build_cluster(entry: Orphan) -> Cluster:
     organization = Organization.objects.filter(pk=organization_id).first() if organization_id else None
     if organization is None:
         raise Conflict("The manifest names no known organization. This orphan can only be deleted.")
+    if Closure.objects.filter(organization=organization).exclude(state=ClosureState.SCHEDULED).exists():
+        raise Conflict("Its organization was closed. This orphan can only be deleted.")
     try:
         row = Cluster(
             pk=entry.cluster_id,
@@ -378,7 +380,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
 
 def _keep_suspension(row: Cluster, manifest: Mapping[str, Any]) -> None:
     """Apply the organization's suspension. One that only the manifest remembers becomes the cluster's own."""
-    row.is_organization_suspended = bool(row.organization.suspension_reason)
+    row.is_organization_suspended = bool(row.organization.suspension_reason or row.organization.closes_at)
     scope = manifest.get("suspended")
     if scope == "cluster" or (scope and not row.is_organization_suspended):
         row.suspension_reason = "It was suspended before Flowplane’s database was restored."

@@ -19,6 +19,7 @@ from provisioning.services.operations import open_operation, supersede_operation
 from tenants import audit
 from tenants import selectors as tenancy_read
 from tenants.actor import SYSTEM, Actor
+from tenants.services import closures
 
 logger = logging.getLogger(__name__)
 
@@ -167,6 +168,8 @@ def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict
 def acknowledge(*, actor: Actor) -> None:
     """Clear the stale flag so that deletions resume. Clusters that differ from their desired state stay paused."""
     row = Installation.objects.select_for_update().get(pk=1)
+    if row.stale_since:
+        closures.restart_windows()
     row.stale_since = None
     row.save(update_fields=["stale_since"])
     audit.record(actor, action="operator.installation.acknowledged", target=row)

@@ -101,7 +101,7 @@ def claim_due(*, excluded_regions: Collection[str] = ()) -> Cluster | None:
 
 
 def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
-    """Return the rules for a cluster's cleanup. At most five queries."""
+    """Return the rules for a cluster's cleanup. At most six queries."""
     now = now or database_now()
     backups = list(Backup.objects.filter(cluster=row).values_list("number", "state", "release_id", "finished_at"))
     states = {state for _, state, _, _ in backups}

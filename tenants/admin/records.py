@@ -1,12 +1,14 @@
-"""The operator site's read-only pages: invitations, credentials, audit events, keys and mails."""
+"""The operator site's read-only pages: invitations, credentials, closures, audit events, keys and mails."""
 
 from __future__ import annotations
 
 from django.contrib import admin
+from django.utils.html import format_html_join
 
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline
+from tenants.admin.display import link, page_of
 from tenants.admin.lists import RecentValuesFilter
-from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, OutgoingMail, SigningKey
+from tenants.models import AuditEvent, Closure, Credential, CredentialSecret, Invitation, OutgoingMail, SigningKey, User
 
 
 @admin.register(Invitation)
@@ -36,6 +38,26 @@ class CredentialAdmin(OperatorAdmin):
     search_fields = ("name", "client_id", "organization__name")
     list_select_related = ("organization", "audience")
     inlines = (SecretInline,)
+
+
+@admin.register(Closure)
+class ClosureAdmin(OperatorAdmin):
+    """Closures. They begin and are undone on the page of their organization or user."""
+
+    list_display = ("__str__", "organization", "state", "undo_until", "waits_for", "completed_at")
+    list_filter = ("state",)
+    search_fields = ("organization__name", "organization__id", "account_id")
+    list_select_related = ("organization",)
+    ordering = ("-created_at",)
+    exclude = ("report",)
+    readonly_fields = ("links",)
+
+    @admin.display(description="see also")
+    def links(self, row: Closure) -> str:
+        """Link to the page that the customer sees, and to an account that still exists."""
+        user = User.objects.filter(pk=row.subject_id).first()
+        links = [link(row.report_path, "Report"), *([link(page_of(user), user)] if user else [])]
+        return format_html_join(" · ", "{}", zip(links))
 
 
 @admin.register(AuditEvent)

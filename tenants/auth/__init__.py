@@ -19,7 +19,7 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.auth import support_session
 from tenants.errors import InvalidToken, SignInNeeded
 from tenants.models import Membership, User
-from tenants.roles import KEPT_WHILE_SUSPENDED, Role, permissions_of
+from tenants.roles import KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, Role, permissions_of
 from tenants.scoping import scope
 
 if TYPE_CHECKING:
@@ -97,6 +97,9 @@ def _membership(user: User, organization: str) -> Membership | None:
     memberships = list(
         Membership.objects.filter(user_id=user.pk).select_related("organization").order_by("created_at", "pk")
     )
+    if user.closes_at:
+        # An owner who closes both still has the last invoice to fetch and to pay.
+        memberships = [row for row in memberships if row.organization.closes_at and row.role == Role.OWNER]
     for membership in memberships:
         if str(membership.organization_id) == organization.lower():
             return membership
@@ -108,6 +111,8 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
     permissions = permissions_of(Role(membership.role)) if membership else frozenset()
     suspension = membership.organization.suspension_reason if membership else ""
     withheld = permissions - KEPT_WHILE_SUSPENDED if suspension else frozenset()
+    if is_closing := bool(membership and membership.organization.closes_at):
+        withheld = permissions - KEPT_WHILE_CLOSING
     return Actor(
         kind=PrincipalKind.PERSON,
         principal_id=str(user.pk),
@@ -115,6 +120,7 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
         organization_id=membership.organization_id if membership else None,
         permissions=permissions - withheld,
         withheld=withheld,
+        is_closing=is_closing,
         suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),

@@ -16,8 +16,8 @@ from common.errors import EntitlementExceeded, NotFound, NotPermitted
 from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
-from tenants.errors import InvalidMember, InvitationUnusable
-from tenants.models import Invitation, MailKind, Membership, Organization
+from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
+from tenants.models import Invitation, MailKind, Membership, Organization, User
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in, scope
 from tenants.services.mails import queue_mail
@@ -110,6 +110,10 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
         organization = lock_organization(presented.organization_id)
         invitation = Invitation.objects.select_for_update().get(pk=presented.pk)
         _require_usable(invitation, actor)
+        if organization.closes_at:
+            raise InvitationUnusable("This organization is being closed.")
+        if User.objects.filter(pk=actor.principal_id, closes_at__isnull=False).exists():
+            raise BeingClosed.of("account")
         if organization.suspension_reason:
             raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
         _require_seat(organization, member_limit, pending=0)

@@ -10,7 +10,7 @@ from django.db import transaction
 from common.errors import Conflict, NotFound, NotPermitted
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
-from tenants.errors import InvalidMember, LastOwner, OrganizationSuspended
+from tenants.errors import BeingClosed, InvalidMember, LastOwner, OrganizationSuspended
 from tenants.models import Membership, Organization
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with
@@ -134,12 +134,16 @@ def replace_owner(*, actor: Actor, organization_id: UUID, email: str) -> None:
     organization = lock_organization(organization_id)
     members = Membership.objects.for_organization(organization_id).select_for_update(of=("self",))
     owner = members.filter(role=Role.OWNER.value).first()
+    if owner is None and organization.closes_at:
+        raise Conflict("This organization is closed.")
     if owner is not None and owner.user.is_active:
         raise Conflict(
             f"The owner, {owner.user.email}, can transfer ownership in the console. If they have left, deactivate "
             "their account first."
         )
-    address = EmailAddress.objects.filter(email__iexact=email, verified=True, user__is_active=True).first()
+    address = EmailAddress.objects.filter(
+        email__iexact=email, verified=True, user__is_active=True, user__closes_at=None
+    ).first()
     if address is None:
         raise InvalidMember(f"No active account has confirmed {email}. Ask the user to sign up first.", field="email")
     if owner is not None:
@@ -160,7 +164,10 @@ def lock_organization(organization_id: UUID) -> Organization:
 
 def lock_unless_suspended(organization_id: UUID) -> None:
     """Lock the organization before adding an engine to it. The request may have begun before its suspension."""
-    if reason := lock_organization(organization_id).suspension_reason:
+    organization = lock_organization(organization_id)
+    if organization.closes_at:
+        raise BeingClosed.of("organization")
+    if reason := organization.suspension_reason:
         raise OrganizationSuspended.because(reason)
 
 

@@ -11,7 +11,7 @@ from django.db.models import F, Func, Value
 
 from common.errors import EntitlementExceeded
 from tenants.actor import Actor
-from tenants.errors import InvalidMember, OrganizationSuspended
+from tenants.errors import BeingClosed, InvalidMember, OrganizationSuspended
 from tenants.models import Membership, User
 from tenants.roles import Role
 
@@ -42,9 +42,11 @@ def within_ownership_limit(actor: Actor, user_id: UUID, count_free: CountFree) -
         OrganizationSuspended, InvalidMember: a suspension bars the actor, or the other user.
     """
     user = User.objects.select_for_update(no_key=True).get(pk=user_id)
-    if user.suspended_organization_ids:
+    if user.suspended_organization_ids or user.closes_at:
         if str(user_id) != actor.principal_id:
             raise InvalidMember("This member cannot become an owner now. They can ask an operator.", field="member_id")
+        if user.closes_at:
+            raise BeingClosed.of("account")
         raise OrganizationSuspended(
             "You cannot create an organization while one that you have managed is suspended. Ask an operator."
         )

@@ -49,6 +49,10 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
 
 def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any]:
     """Return a valid request body for the endpoint."""
+    if (method, route.pattern) == ("post", "/api/v1/organizations/current/closure"):
+        return {"typed_name": acorns.owner.organization.name}
+    if (method, route.pattern) == ("post", "/api/v1/me/closure"):
+        return {"typed_name": acorns.owner.user.email}
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):

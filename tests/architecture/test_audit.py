@@ -17,6 +17,7 @@ from provisioning import services
 from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
+from provisioning.services.closing.requests import close
 from tenants.models import AuditEvent
 from tenants.services.support_access import grant_access
 from tests.architecture.bodies import body_of
@@ -39,6 +40,7 @@ WITHOUT_EVENT = {
     "/organizations/switch": "changes nothing but the session",
     "/stripe/events": "only brings a comparison with Stripe forward",
     "/notifications/read": "changes nothing but what the member has read",
+    "/closures/<uuid:closure_id>": "shows the report",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
     "/clusters/new/plan": "shows a preview",
@@ -104,6 +106,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
     "/organization/support-access": {"hours": 1},
+    "/organization/close": {"typed_name": "Acorn"},
     "/organizations/new": {"name": "Elm"},
 }
 
@@ -120,7 +123,7 @@ def write_routes(prefix: str) -> list[tuple[str, Route]]:
     ]
 
 
-def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -> dict[str, str]:
+def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, method: str = "post") -> dict[str, str]:
     """Put the cluster in a state that allows the change, and return the ids that the route needs."""
     actor, cluster_id = acorns.owner.actor, acorns.cluster.pk
     ids, action = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
@@ -151,6 +154,14 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine) -
     elif action in ("resume", "cancel"):
         operation = services.suspend_cluster(actor=actor, cluster_id=cluster_id)
         ids |= {"operation_id": str(operation.pk)}
+    elif action == "closure" or route.pattern.startswith("/organization/close"):
+        # Each cluster that stops or resumes would add its own event.
+        services.suspend_cluster(actor=actor, cluster_id=cluster_id)
+        is_undo, is_account = method == "delete" or action == "undo", "/me/" in route.pattern
+        if is_undo or is_account:
+            close(actor=actor, kind="organization", typed_name="Acorn")
+        if is_undo and is_account:
+            close(actor=actor, kind="account", typed_name=actor.label)
     elif action == "disarm":
         Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif action == "retry":
@@ -213,7 +224,7 @@ def test_api_change_records_one_event(
     for method, route in write_routes("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
         with rolled_back():
-            ids = prepare_cluster(ready, route, view_engine)
+            ids = prepare_cluster(ready, route, view_engine, method)
             before = known | {event.pk for event in events_except(known)}
             body = body | server_for(route, view_engine)
             response = getattr(client, method)(route.address(ids), body, format="json")

@@ -19,6 +19,7 @@ from tenants.roles import VIEW_SCOPES
 from tenants.scoping import OrganizationQuerySet
 from tests.architecture.conftest import TenantResources, fingerprint_rows, rolled_back
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
+from tests.closing.steps import read_download
 from tests.conftest import RestClient, WebClient
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_user
@@ -30,6 +31,7 @@ pytestmark = pytest.mark.django_db
 
 # Routes whose parameter is not the id of an organization's object, with the reason.
 TOKEN_ROUTES = {
+    "/closures/<uuid:closure_id>": "anyone with the link may see the report, which names nobody; see tests/closing",
     "/invitations/<str:token>": "anyone with the link may see the invitation; see tests/tenants/test_invitations.py",
     "/invitations/<str:token>/accept": "only accepts the invited address; see the same file",
 }
@@ -209,7 +211,8 @@ def test_the_operator_site_is_closed_to_customers(
 
 def leaked_values(response: Any, tenant: TenantResources) -> set[str]:
     """Return the organization's ids and names that appear in a response, ignoring the request path."""
-    text = response.content.decode(errors="replace").replace(response.request["PATH_INFO"], "")
+    content = str(read_download(response)) if response.streaming else response.content.decode(errors="replace")
+    text = content.replace(response.request["PATH_INFO"], "")
     return {value for value in tenant.private_values if value in text}
 
 

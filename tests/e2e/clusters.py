@@ -113,7 +113,7 @@ def await_cleanup(stack, is_done):
 
 
 @contextmanager
-def running_cluster(stack, customer, **overrides):
+def running_cluster(stack, customer, *, is_kept=False, **overrides):
     created = customer.create_cluster(channel="next", **overrides)
     cluster_id = created["cluster"]["id"]
     try:
@@ -123,7 +123,8 @@ def running_cluster(stack, customer, **overrides):
         with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
             yield Cluster(stack, customer, cluster_id, variables, client)
     finally:
-        customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+        if not is_kept:
+            customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
 
 def connect(stack, cluster):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.closing.steps import unzip
 import pytest
 from playwright.sync_api import expect
 
@@ -139,6 +140,24 @@ def test_overview_and_menus_during_an_operation(ada, checker, cluster_id):
     for menu in ("#organization-menu", "#account-menu"):
         page.locator(menu).click()
         checker.check()
+
+
+def test_pages_of_a_closure(ada, checker, cluster_id):
+    page = ada.page
+    ada.open("/organization/close")
+    with page.expect_download() as download:
+        page.get_by_role("button", name="Export organization").click()
+    (organization,) = unzip(download.value.path().read_bytes())["organization"]
+    checker.check()
+    page.get_by_label("to confirm").fill(organization["name"])
+    page.get_by_role("button", name="Close organization").click()
+    expect(page.get_by_role("button", name="Undo closure")).to_be_visible()
+    checker.check()
+    page.get_by_role("link", name="the report").click()
+    checker.check()
+    ada.open("/organization/close")
+    page.get_by_role("button", name="Undo closure").click()
+    expect(page.locator("main")).to_contain_text("The closure is undone.")
 
 
 def test_pages_of_second_factors(ada, stack):

@@ -7,6 +7,7 @@ import requests
 
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
+from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
 from tools.scratch import free_port
 
@@ -109,6 +110,7 @@ class ViewRequests:
         """Ask every question and open every page, also without signing in. Return the text of the answers."""
         texts = [self.expect(200, "GET", path).text for path in QUESTIONS]
         texts += [self._customer.page(self._address(path)) for path in CONSOLE_PAGES]
+        assert self._names["variable"] in str(unzip(self.expect(200, "GET", "download").content))
         for alert in self.expect(200, "GET", "alerts").json()["items"]:
             self.expect(200, "GET", f"alerts/{alert['id']}")
         for path, status in REFUSED.items():

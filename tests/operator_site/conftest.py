@@ -27,7 +27,7 @@ from tests.billing.invoice_rows import adjust, make_invoice
 from tests.billing.rows import NOVEMBER
 from tests.conftest import WebClient
 from tests.engine_releases import LATER_RELEASE
-from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
+from tests.factories import Person, make_closure, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
 from tests.provisioning.conftest import cluster_request, put_on_plan, region
 from tests.provisioning.fake_region import FakeRegion
@@ -75,6 +75,8 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
     OperatorToken.objects.create(owner=alice.user, name="old", roles=[], digest="old", expires_at=database_now())
+    make_closure()
+    make_closure()
     stale_database.advance_sequence()
     return cluster
 

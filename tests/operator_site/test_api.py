@@ -77,6 +77,8 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
         if method == "post":
             name = address.rpartition("/")[2]
             is_allowed = role == "fleet" or (role == "support" and name not in ("resize", "upgrade"))
+            if name in ("close", "undo-closure"):
+                is_allowed = role == "support"
             body = BODIES.get(name, REASON)
             assert client.post(address, body, format="json").status_code == (404 if is_allowed else 403), address
             assert client.post(address, body | {"dry_run": True}, format="json").json()["field"] == "dry_run"

@@ -22,6 +22,7 @@ from provisioning.models import Cluster, Installation, KeptFigures, Region, Rele
 from provisioning.monitoring import survey
 from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
+from tests.factories import make_closure
 from tests.operator_site.pages import make_orphan, page
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy, reconcile_now
@@ -105,6 +106,7 @@ def break_rows(person):
     installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())
     rows |= dict.fromkeys(("stale", "own_backup", "authority"), installation)
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
+    rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
     rows["numbers"] = NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})[0]
     return rows

@@ -38,6 +38,7 @@ PAGES = {
     "Backups": "provisioning/backup/",
     "Organizations": "tenants/organization/",
     "An organization": "tenants/organization/{organization}/change/",
+    "Closures": "tenants/closure/",
     "Regions": "provisioning/region/",
     "A region": "provisioning/region/local/change/",
     "Upgrades": "upgrades/",

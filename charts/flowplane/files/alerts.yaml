@@ -234,6 +234,13 @@ groups:
           concern: mail
           summary: Mail is not being delivered.
           runbook: docs/admin/connections.md
+      - alert: FlowplaneClosuresStuck
+        expr: max without (instance, pod) (flowplane_concerns{concern="closures"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: closures
+          summary: The closure of an organization or an account is a day late.
+          runbook: docs/run/closing.md#for-operators
       - alert: FlowplanePaymentErrors
         expr: max without (instance, pod) (flowplane_concerns{concern="payments"}) > 0
         for: 1h

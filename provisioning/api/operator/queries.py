@@ -20,6 +20,12 @@ class FleetOrganizationQuery(NameQuery):
     owner_email = serializers.EmailField(required=False, source="owner_email__iexact")
 
 
+class FleetUserQuery(PageQuery):
+    """Filters for users."""
+
+    email = serializers.EmailField(required=False, source="email__iexact")
+
+
 class FleetClusterQuery(OwnedQuery, ClusterQuery):
     """Filters for clusters."""
 

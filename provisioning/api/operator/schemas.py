@@ -26,7 +26,18 @@ class FleetOrganizationSchema(ResponseSchema):
     owner_email = serializers.CharField(allow_null=True)
     suspension_reason = serializers.CharField(allow_blank=True, help_text=_SUSPENSION)
     support_until = serializers.DateTimeField(allow_null=True, help_text="When its support access ends or has expired.")
+    closes_at = serializers.DateTimeField(allow_null=True, help_text="Null unless it has a closure.")
     created_at = serializers.DateTimeField()
+
+
+class FleetUserSchema(ResponseSchema):
+    """A user."""
+
+    id = serializers.UUIDField()
+    email = serializers.CharField()
+    is_active = serializers.BooleanField()
+    closes_at = serializers.DateTimeField(allow_null=True, help_text="Null unless the account has a closure.")
+    created_at = serializers.DateTimeField(source="date_joined")
 
 
 class FleetClusterSchema(ResponseSchema):

@@ -5,12 +5,15 @@ from __future__ import annotations
 from provisioning import services
 from provisioning.api.operator import queries, schemas
 from provisioning.api.operator.views import action_route, control_route, read_routes
+from provisioning.api.schemas.closures import ClosureSchema
 from provisioning.selectors import operator_lists as lists
 from provisioning.services.operator.actions import ACTIONS
 from tenants.api.queries import PageQuery
 
 urlpatterns = [
     *read_routes("organization", lists.ORGANIZATIONS, schemas.FleetOrganizationSchema, queries.FleetOrganizationQuery),
+    *read_routes("user", lists.USERS, schemas.FleetUserSchema, queries.FleetUserQuery),
+    *read_routes("closure", lists.CLOSURES, ClosureSchema, PageQuery),
     *read_routes("cluster", lists.CLUSTERS, schemas.FleetClusterSchema, queries.FleetClusterQuery),
     *read_routes("credential", lists.CREDENTIALS, schemas.FleetCredentialSchema, queries.FleetCredentialQuery),
     *read_routes("region", lists.REGIONS, schemas.FleetRegionSchema, PageQuery, key="slug"),

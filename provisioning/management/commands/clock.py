@@ -25,6 +25,7 @@ from provisioning.reconciler.periodic import (
     take_inventories,
 )
 from provisioning.services import alert_mails, schedules, sleep, stale_database, store_cleanup, store_usage
+from provisioning.services.closing import progress as closing
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.sql import is_unavailable
 from tenants import idempotency
@@ -96,6 +97,7 @@ class Command(BaseCommand):
             (survey.INTERVAL.total_seconds(), BackgroundTask(readings.read_due)),
             (LOGS_EVERY_SECONDS, BackgroundTask(readings.read_requested, is_due=readings.has_requests)),
             (REVENUE_EVERY_SECONDS, BackgroundTask(revenue.keep_revenue)),
+            (CLEANUP_EVERY_SECONDS, BackgroundTask(closing.advance_due, is_due=closing.has_due)),
             (RETENTION_EVERY_SECONDS, collection.delete_old_events),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),

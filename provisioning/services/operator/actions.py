@@ -14,14 +14,15 @@ from provisioning import selectors as read
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
 from provisioning.services import clusters
-from provisioning.services.operator import revocations, suspensions
+from provisioning.services.operator import closures, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.models import AuditEvent, Credential, MailKind, Membership, Organization, OutgoingMail
+from tenants.models import AuditEvent, ClosureState, Credential, MailKind, Organization, OutgoingMail, User
 from tenants.naming import clean_reason
 from tenants.roles import OperatorRole, Role
+from tenants.services.closures import find_closure
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +44,7 @@ class OperatorAction:
         is_relevant: whether the target's page gets a button.
     """
 
-    model: type[Cluster | Organization | Credential]
+    model: type[Cluster | Organization | Credential | User]
     name: str
     apply: Callable[..., None]
     title: str
@@ -89,6 +90,11 @@ def _upgrade(run: ActionRun, row: Cluster, release: str) -> None:
     run.change(clusters.upgrade_cluster, row, release=release)
 
 
+def _has_undoable_closure(row: Organization | User) -> bool:
+    closure = find_closure(row) if row.closes_at else None
+    return closure is not None and closure.state == ClosureState.SCHEDULED
+
+
 def _is_running(row: Cluster) -> bool:
     return row.lifecycle == Lifecycle.RUNNING
 
@@ -123,6 +129,46 @@ ACTIONS = (
         sentence="revoked all credentials of the organization",
         description=f"Its API credentials and those of its clusters are revoked permanently. {_NEW_TOKENS}",
         is_relevant=lambda _row: True,
+    ),
+    OperatorAction(
+        Organization,
+        "close",
+        closures.close_organization,
+        title="Close organization",
+        sentence="asked to close the organization",
+        description="Its clusters stop. After an undo window they are deleted with their backups, even if protected.",
+        is_relevant=lambda row: not row.closes_at,
+        roles=(OperatorRole.SUPPORT,),
+    ),
+    OperatorAction(
+        Organization,
+        "undo-closure",
+        closures.reopen_organization,
+        title="Undo closure",
+        sentence="undid the closure of the organization",
+        description="Its credentials work again, and the clusters that were running resume.",
+        is_relevant=_has_undoable_closure,
+        roles=(OperatorRole.SUPPORT,),
+    ),
+    OperatorAction(
+        User,
+        "close",
+        closures.close_account,
+        title="Close account",
+        sentence="asked to close the account",
+        description="The user loses access to their organizations. After an undo window, the account is deleted.",
+        is_relevant=lambda row: not row.closes_at and not row.is_staff,
+        roles=(OperatorRole.SUPPORT,),
+    ),
+    OperatorAction(
+        User,
+        "undo-closure",
+        closures.reopen_account,
+        title="Undo closure",
+        sentence="undid the closure of the account",
+        description="The user has access to their organizations again.",
+        is_relevant=_has_undoable_closure,
+        roles=(OperatorRole.SUPPORT,),
     ),
     OperatorAction(
         Cluster,
@@ -202,28 +248,30 @@ def perform(
     actor.require_role(*action.roles)
     reason = clean_reason(reason)
     row = _lock_target(action, target_id)
-    organization_id = row.pk if isinstance(row, Organization) else row.organization_id
-    run = ActionRun(within(actor, organization_id), reason, is_dry_run)
+    organization_id = row.pk if isinstance(row, Organization) else getattr(row, "organization_id", None)
+    run = ActionRun(within(actor, organization_id) if organization_id else actor, reason, is_dry_run)
     action.apply(run, row, *(arguments[argument.name] for argument in action.arguments))
     if is_dry_run:
         transaction.set_rollback(True)
         return run
     changes = {name: (None, value) for name, value in {"name": row.name, "reason": reason, **arguments}.items()}
     event = audit.record(actor, action=action.audit_action, target=row, changes=changes)
-    members = Membership.objects.for_organization(organization_id).select_related("user")
-    for member in members.filter(role__in=(Role.OWNER, Role.ADMIN), user__is_active=True):
-        tenancy.queue_mail(
-            kind=MailKind.OPERATOR_ACTION, address=member.user.email, user=member.user, subject_id=str(event.pk)
-        )
+    managers = User.objects.filter(
+        memberships__organization=organization_id, memberships__role__in=(Role.OWNER, Role.ADMIN), is_active=True
+    )
+    for user in [row] if isinstance(row, User) else managers:
+        tenancy.queue_mail(kind=MailKind.OPERATOR_ACTION, address=user.email, user=user, subject_id=str(event.pk))
     return run
 
 
-def _lock_target(action: OperatorAction, target_id: UUID) -> Cluster | Organization | Credential:
+def _lock_target(action: OperatorAction, target_id: UUID) -> Cluster | Organization | Credential | User:
     row = action.model.objects.filter(pk=target_id).first()
     if row is None:
         raise NotFound(f"There is no such {action.target}.")
     if isinstance(row, Organization):
         return suspensions.lock_with_clusters(row.pk)
+    if isinstance(row, User):
+        return User.objects.select_for_update(no_key=True).get(pk=row.pk)
     # A credential is locked by its own service, after its cluster.
     return Cluster.objects.select_for_update(no_key=True).get(pk=row.pk) if isinstance(row, Cluster) else row
 

@@ -11,7 +11,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import TemporaryCluster, Unmanaged
 from provisioning.models import Cluster, Operation
 from provisioning.policy import Change
-from provisioning.selectors.sleep import OPERATOR_SUSPENSION
+from provisioning.selectors.sleep import CLOSURE_SUSPENSION, OPERATOR_SUSPENSION
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout
@@ -73,6 +73,12 @@ def lift_organization(run: ActionRun, organization: Organization) -> None:
         _resume_if_free(run, row)
 
 
+def follow_closure(run: ActionRun, organization: Organization) -> None:
+    """Stop the clusters of a locked organization that is now closing, or resume them if it no longer is."""
+    for row in _mark_clusters(organization):
+        (_stop_if_running if organization.closes_at else _resume_if_free)(run, row, CLOSURE_SUSPENSION)
+
+
 def lock_with_clusters(organization_id: UUID) -> Organization:
     """Lock an organization after its clusters, which is the order of a resize."""
     list(Cluster.objects.for_organization(organization_id).order_by("pk").select_for_update(no_key=True).values("pk"))
@@ -80,15 +86,20 @@ def lock_with_clusters(organization_id: UUID) -> Organization:
 
 
 def _set_suspension(organization: Organization, reason: str) -> list[Cluster]:
-    """Mark the organization and its clusters, and return those. A restore test has no clients, and ends by itself."""
-    Organization.objects.filter(pk=organization.pk).update(suspension_reason=reason)
+    organization.suspension_reason = reason
+    organization.save(update_fields=["suspension_reason"])
     set_managers_barred(organization.pk, is_barred=bool(reason))
+    return _mark_clusters(organization)
+
+
+def _mark_clusters(organization: Organization) -> list[Cluster]:
+    """Mark the organization's clusters, and return them. A restore test has no clients, and ends by itself."""
     clusters = Cluster.objects.for_organization(organization.pk).filter(drill_of=None)
-    clusters.update(is_organization_suspended=bool(reason))
+    clusters.update(is_organization_suspended=bool(organization.suspension_reason or organization.closes_at))
     return list(clusters.live().select_related("region").order_by("name"))
 
 
-def _stop_if_running(run: ActionRun, row: Cluster) -> None:
+def _stop_if_running(run: ActionRun, row: Cluster, cause: str = OPERATOR_SUSPENSION) -> None:
     if not is_managed(row.release_id):
         run.notes.append(
             f"“{row.name}” is on a former engine, which Flowplane cannot suspend before it has moved to the new one. "
@@ -103,7 +114,8 @@ def _stop_if_running(run: ActionRun, row: Cluster) -> None:
             run.notes.append(
                 f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
             )
-        run.change(_stop, row, how_to_undo="Lift the suspension. The cluster’s data is kept.")
+        undo = "Lift the suspension" if cause == OPERATOR_SUSPENSION else "Undo the closure in its undo window"
+        run.change(_stop, row, cause=cause, how_to_undo=f"{undo}. The cluster’s data is kept.")
     if is_managed(row.release_id) and (awaited := _awaited_by(row)):
         run.notes.append(
             f"If the engine of “{row.name}” still runs, its stop waits until {awaited}. Its clients get no new tokens, "
@@ -120,7 +132,7 @@ def _awaited_by(row: Cluster) -> str:
     return " and ".join(text for text, applies in obstacles.items() if applies)
 
 
-def _stop(*, actor: Actor, cluster_id: UUID) -> Operation:
+def _stop(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
     """Suspend a locked cluster without asking the policy, or a team could delay that with rollouts."""
     row = Cluster.objects.get(pk=cluster_id)
     change, rollback = validate_suspend(row), fields_before_deletion(row)
@@ -128,21 +140,21 @@ def _stop(*, actor: Actor, cluster_id: UUID) -> Operation:
     rollout = find_undoable_rollout(row)
     undone = {name: pair[::-1] for name, pair in rollout.changes.items()} if rollout else {}
     fields = {**rollback, **change.fields, "resumes_when_lifted": was_running}
-    changes = {**undone, **change.changes, OPERATOR_SUSPENSION: [False, True]}
+    changes = {**undone, **change.changes, cause: [False, True]}
     return save_change(actor, row, replace(change, fields=fields, changes=changes))
 
 
-def _resume(*, actor: Actor, cluster_id: UUID) -> Operation:
+def _resume(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
     row, _ = lock_for_change(actor, cluster_id, None, Change.RESUME)
     change = validate_resume(row)
-    return save_change(actor, row, replace(change, changes={**change.changes, OPERATOR_SUSPENSION: [True, False]}))
+    return save_change(actor, row, replace(change, changes={**change.changes, cause: [True, False]}))
 
 
-def _resume_if_free(run: ActionRun, row: Cluster) -> None:
+def _resume_if_free(run: ActionRun, row: Cluster, cause: str = OPERATOR_SUSPENSION) -> None:
     if row.is_suspended_by_operator:
         run.notes.append(f"“{row.name}” keeps its {'own' if row.suspension_reason else 'organization’s'} suspension.")
     elif row.resumes_when_lifted:
         Cluster.objects.filter(pk=row.pk).update(resumes_when_lifted=False)
-        run.change(_resume, row)
+        run.change(_resume, row, cause=cause)
     elif row.lifecycle == Lifecycle.SUSPENDED:
         run.notes.append(f"“{row.name}” was not running before, so this does not start it.")

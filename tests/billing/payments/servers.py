@@ -83,6 +83,8 @@ class LoopbackStripe(ThreadingHTTPServer):
                 return status, sample | {"url": f"{self.url}/checkout"}
             if method == "GET":
                 return self._read(path, fields)
+            if method == "DELETE":
+                return call(self.local_port, method, path)
             if idempotency_key not in self.idempotent_answers:
                 known = {name: value for name, value in fields.items() if name not in UNKNOWN_TO_LOCALSTRIPE}
                 self.idempotent_answers[idempotency_key] = call(self.local_port, method, path, known)
@@ -116,7 +118,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(json.dumps(answer).encode())
 
-    do_GET = do_POST = handle_request  # noqa: N815 - the names that the base class looks for
+    do_GET = do_POST = do_DELETE = handle_request  # noqa: N815 - the names that the base class looks for
 
     def log_message(self, *_arguments):
         """Log nothing."""

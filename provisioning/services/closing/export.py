@@ -1,0 +1,65 @@
+"""Exports an organization's or an account's rows.
+
+The request's transaction has ended by then. Each page has its own, so that a slow reader keeps none open.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import QuerySet
+
+from common.zip_stream import stream_zip
+from provisioning.domain.operator_notes import without_notes
+from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
+from tenants.models import Membership, Organization, User
+from tenants.scoping import scope
+
+PAGE_ROWS = 2000
+
+
+def stream_export(subject: Organization | User) -> Iterator[bytes]:
+    """Return a ZIP file with a JSON Lines file for each table. The caller has checked the right to it."""
+    if isinstance(subject, Organization):
+        files = [(it.file, _read(it, it.rows_of(subject.pk), subject.pk, None)) for it in ORGANIZATION_TABLES]
+    else:
+        joined = list(subject.memberships.values_list("organization", flat=True))
+        files = [(it.file, _read_account(it, subject.pk, joined)) for it in ACCOUNT_TABLES]
+    return stream_zip((name.replace(" ", "-"), records) for name, records in files if name)
+
+
+def _read_account(table: OwnedTable, user_id: UUID, joined: list[UUID]) -> Iterator[Any]:
+    rows = table.rows_of(user_id)
+    if not hasattr(rows.model, "organization"):
+        yield from _read(table, rows, None, user_id)
+        return
+    # Row-level security shows one organization at a time.
+    for organization_id in (None, *joined):
+        yield from _read(table, rows.filter(organization=organization_id), organization_id, user_id)
+
+
+def _read(table: OwnedTable, rows: QuerySet[Any], organization_id: UUID | None, user_id: UUID | None) -> Iterator[Any]:
+    meta = rows.model._meta
+    columns = [field.attname for field in meta.concrete_fields if field.name not in table.hidden]
+    if rows.model is Membership:
+        columns += ["user__email", "organization__name"]
+    rest = rows
+    while True:
+        with transaction.atomic():
+            scope(organization_id=organization_id, user_id=user_id)
+            page = list(rest.order_by("pk").values(*columns)[:PAGE_ROWS])
+        yield from map(_for_team, page)
+        if len(page) < PAGE_ROWS:
+            return
+        rest = rows.filter(pk__gt=page[-1][meta.pk.attname])
+
+
+def _for_team(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _for_team(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return [_for_team(item) for item in value]
+    return without_notes(value) if isinstance(value, str) else value

@@ -1,0 +1,106 @@
+"""Streams all that a cluster's view shows as a ZIP file. It passes through memory a page at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from urllib.parse import quote
+
+from django.db import transaction
+
+from common.errors import ControlPlaneError, NotFound
+from common.zip_stream import stream_zip
+from provisioning.domain.releases import is_at_least
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.contract import Json, find_read_route, members_of
+from provisioning.workflows.reads import query
+from tenants import audit
+from tenants.actor import Actor
+from tenants.roles import Permission
+from tenants.scoping import scope
+
+PAGE_ITEMS = 200
+_LISTS = (
+    *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
+    *("webhooks", "exports", "sources", "monitors"),
+)
+_SETTINGS = ("retention", "limits")
+
+
+def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
+    """Record a download and return its chunks. Raises what `query` does, before the first chunk."""
+    actor.require(Permission.VARIABLES_READ)
+    processes = query(actor, cluster, "processes")
+    audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
+    return _Reader(actor, cluster).stream(processes)
+
+
+@dataclass
+class _Reader:
+    actor: Actor
+    cluster: ClusterDetail
+    cut_off_values: int = 0
+
+    def stream(self, processes: Json) -> Iterator[bytes]:
+        try:
+            yield from stream_zip(self._list_files(processes))
+        except ControlPlaneError as error:
+            # The server logs this, and the view's sentence may quote workflow state.
+            raise ConnectionAbortedError(f"a download of workflow data ended early: {error.code}") from None
+
+    def _list_files(self, processes: Json) -> Iterator[tuple[str, Iterable[Json]]]:
+        yield "definitions", self._read_definitions(processes["items"])
+        yield "instances", self._read_instances()
+        yield from ((path, self._read_list(path)) for path in _LISTS if self._has(path))
+        yield from ((path, [self._ask(path)]) for path in _SETTINGS if self._has(path))
+        if self._has("monitors/any/model"):
+            keys = (it["id"] for it in self._read_list("monitors"))
+            yield "monitor-models", ({"monitor_id": key} | self._ask(f"monitors/{key}/model") for key in keys)
+        left_out = processes["total"] - len(processes["items"])
+        summary = {"cut_off_values": self.cut_off_values, "processes_left_out": left_out, "view": processes["view"]}
+        yield "summary", [summary]
+
+    def _read_definitions(self, processes: list[Json]) -> Iterator[Json]:
+        for process_id in (it["process_id"] for it in processes):
+            for version in self._read_versions(f"processes/{quote(process_id, safe='')}"):
+                diagram = self._ask(f"definitions/{version['definition_key']}/diagram")
+                yield {"process_id": process_id, **version, "diagram": diagram}
+
+    def _read_versions(self, path: str) -> Iterator[Json]:
+        """The view lists only the latest versions, and the one that is asked for."""
+        latest = self._ask(path)["versions"]
+        yield from latest
+        for number in range(latest[-1]["version"] - 1, 0, -1):
+            with suppress(NotFound):
+                yield self._ask(path, {"version": str(number)})["versions"][-1]
+
+    def _read_instances(self) -> Iterator[Json]:
+        for listed in self._read_list("instances"):
+            path = f"instances/{listed['key']}"
+            with suppress(NotFound):  # erased or expired meanwhile
+                instance = self._ask(path)
+                for part in ("timeline", "variables"):
+                    page = instance[part]
+                    instance[part] = list(self._read_list(f"{path}/{part}")) if page["next_cursor"] else page["items"]
+                self.cut_off_values += sum(it["is_cut_off"] for it in instance["variables"])
+                yield instance
+
+    def _read_list(self, path: str) -> Iterator[Json]:
+        parameters = {"limit": str(PAGE_ITEMS)} if "limit" in members_of(find_read_route(path).query) else {}
+        while True:
+            page = self._ask(path, parameters)
+            yield from page["items"]
+            if not page.get("next_cursor"):
+                return
+            parameters["cursor"] = page["next_cursor"]
+
+    def _has(self, path: str) -> bool:
+        return is_at_least(self.cluster.situation.release, find_read_route(path).since)
+
+    @transaction.atomic
+    def _ask(self, path: str, parameters: dict[str, str] | None = None) -> Json:
+        scope(organization_id=self.actor.organization)  # the request's transaction has ended
+        answer = query(self.actor, self.cluster, path, parameters)
+        answer.pop("view", None)
+        return answer

@@ -1,0 +1,40 @@
+"""The download of a cluster's workflow data, from a real engine."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from common.errors import Conflict
+from provisioning.workflows import download
+from tests.closing.steps import columns_with, read_download
+from tests.factories import unique
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.django_db, pytest.mark.engine, pytest.mark.product]
+
+
+def test_it_has_every_page_and_an_error_breaks_it_off(cluster, view_engine, api, bob, monkeypatch):
+    monkeypatch.setattr(download, "PAGE_ITEMS", 2)
+    view_engine.serve(cluster)
+    process, address = unique("orders"), f"/api/v1/clusters/{cluster.pk}/view/download"
+    definitions = {view_engine.deploy(process) for _ in range(2)}
+    many = {f"v{number}": number for number in range(205)}
+    keys = [view_engine.start(process, **variables) for variables in ({}, {"long": "x" * 300_000}, many)]
+    monitor = view_engine.add_monitor()["monitor_id"]
+
+    files = read_download(api(bob).get(address))
+
+    instances = {it["key"]: it for it in files["instances"] if it["process_id"] == process}
+    assert [len(instances[key]["variables"]) for key in keys] == [1, 2, 206]
+    assert all(it["timeline"] for it in instances.values())
+    assert definitions <= {it["definition_key"] for it in files["definitions"]}
+    assert monitor in {it["monitor_id"] for it in files["monitor-models"]}
+    assert files["summary"][0]["cut_off_values"] >= 1
+    assert columns_with(process) == set()
+
+    response = api(bob).get(address)
+    monkeypatch.setattr(download, "query", Mock(side_effect=Conflict(process)))
+    with pytest.raises(ConnectionAbortedError, match=r"early: conflict$"):
+        response.getvalue()
