@@ -48,6 +48,8 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.Audience", ""),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
+    OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),
+    OwnedTable("provisioning.PendingMaintenance", "pending maintenance"),
     OwnedTable("provisioning.SleepCalendar", "sleep calendars"),
     OwnedTable("provisioning.SleepState", "sleep states"),
     OwnedTable("provisioning.OperationStep", "operation steps"),
