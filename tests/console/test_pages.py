@@ -103,6 +103,7 @@ def test_another_organizations_objects_return_404(
         "credential_id": credential.pk,
         "membership_id": alice.membership.pk,
         "secret_id": uuid4(),
+        "closure_id": uuid4(),
         "invitation_id": uuid4(),
         "invoice_id": make_invoice(alice.organization).pk,
         "token": "not-a-token",

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from tests.closing.steps import unzip
 import pytest
 from playwright.sync_api import expect
 
+from tests.closing.steps import unzip
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 from tools.screenshots.tour import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser

@@ -34,14 +34,17 @@ from tests.provisioning.rows import put_on_former_engine
 pytestmark = pytest.mark.django_db
 
 
-@pytest.mark.parametrize("action", ACTIONS, ids=lambda action: action.key)
+# An account has no clusters: see tests/closing.
+@pytest.mark.parametrize(
+    "action", [action for action in ACTIONS if action.target != "user"], ids=lambda action: action.key
+)
 def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     site, operator, alice, bob, browser, orders, action
 ):
     credential = access.create_credential(actor=alice.actor, cluster_id=orders.pk, name="worker").credential
     row = {"cluster": orders, "organization": alice.organization, "credential": credential}[action.target]
-    if action.name == "lift-suspension":
-        act(f"{action.target}_suspend", row)
+    if undone := {"lift-suspension": "suspend", "undo-closure": "close"}.get(action.name):
+        act(f"{action.target}_{undone}", row)
         reconcile_until_idle(orders)
         OutgoingMail.objects.all().delete()
     url, before = reverse(f"admin:action_{action.key}", args=[row.pk]), fingerprint_rows(alice.organization)
@@ -57,7 +60,7 @@ def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     reconcile_until_idle(orders)
     assert orders.operations.get(actor_label=operator.email).state == "succeeded"
     assert "Ticket &lt;7&gt;" in browser(alice).get("/audit").text
-    sent = mail.render(OutgoingMail.objects.get())
+    sent = mail.render(OutgoingMail.objects.exclude(kind="closure").get())
     assert (sent.address, sent.subject) == (alice.user.email, f"An operator {action.sentence} “{row.name}”")
     assert "Reason: Ticket <7>" in sent.body
     is_revoked = Credential.objects.get(pk=credential.pk).revoked_at is not None

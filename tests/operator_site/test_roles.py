@@ -22,6 +22,7 @@ WRITERS = {
     r"\w+/\w+/<path:object_id>/$|.*/hand-over/": (),
     "password_change/|tenants/operatortoken/": ROLES,
     ".*/actions/(resize|upgrade)/": ("fleet",),
+    ".*/actions/(close|undo-closure)/": ("support",),
     ".*/actions/|provisioning/(operation|announcement)/|.*/(reconcile|logs)/": ("support", "fleet"),
     "billing/limitexception/": ("support", "billing"),
     "billing/.": ("billing",),

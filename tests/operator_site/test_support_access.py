@@ -80,7 +80,7 @@ def test_no_route_lets_support_change_anything(resources, support, acorn):
     for route in all_routes():
         if route.pattern.startswith(("/accounts/", "/operator/", "/invitations/", "/readyz", "/metrics", MANUAL_ROUTE)):
             continue
-        address = route.address(resources.ids_for(route.pattern))
+        address = route.address(resources.ids_for(route.pattern) | {"closure_id": str(acorn.pk)})
         for method in route.methods:
             is_json = method != "get" and address.startswith("/api/")
             body = {"data": body_of(method, route, resources), "content_type": "application/json"} if is_json else {}

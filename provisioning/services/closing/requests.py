@@ -26,8 +26,8 @@ def get_subject(actor: Actor, kind: SubjectKind) -> Organization | User:
     """Return the actor's organization or account. Raises `NotPermitted`."""
     if kind == "organization":
         return selectors.organization(actor)
-    if actor.kind is PrincipalKind.CREDENTIAL:
-        raise NotPermitted("Only a user has an account. Sign in to the console.")
+    if actor.kind is not PrincipalKind.PERSON:
+        raise NotPermitted("This needs a user’s own session, not a token or support access.")
     return User.objects.get(pk=actor.principal_id)
 
 
@@ -44,7 +44,8 @@ def close(*, actor: Actor, kind: SubjectKind, typed_name: str = "", is_dry_run: 
         raise OrganizationSuspended.because(subject.suspension_reason)
     else:
         closures.close_organization(run, subject)
-    audit.record(run.actor, action=f"{kind}.closure_requested", target=subject)
+    action = "account.closure_requested" if kind == "account" else "organization.closure_requested"
+    audit.record(run.actor, action=action, target=subject)
     transaction.set_rollback(is_dry_run)
     return run.notes
 
@@ -58,14 +59,15 @@ def undo(*, actor: Actor, kind: SubjectKind) -> None:
         closures.reopen_account(run, subject)
     else:
         closures.reopen_organization(run, subject)
-    audit.record(run.actor, action=f"{kind}.closure_undone", target=subject)
+    action = "account.closure_undone" if kind == "account" else "organization.closure_undone"
+    audit.record(run.actor, action=action, target=subject)
 
 
 def export(*, actor: Actor, kind: SubjectKind) -> Iterator[bytes]:
     """Record an export, and return its ZIP file. Rows are read while that is consumed. Raises `NotPermitted`."""
     actor = _authorize(actor, kind)
     subject = get_subject(actor, kind)
-    audit.record(actor, action=f"{kind}.exported", target=subject)
+    audit.record(actor, action="account.exported" if kind == "account" else "organization.exported", target=subject)
     return stream_export(subject)
 
 
