@@ -12,7 +12,7 @@ from embedded.errors import SetupError
 from embedded.home import prepare
 from embedded.http_client import UserClient
 from embedded.journey import Journey
-from embedded.machine import Machine, lock_home, prepare_machine, running
+from embedded.machine import Machine, is_being_deleted, lock_home, prepare_machine, running
 from embedded.processes import INTERRUPTED
 from embedded.terminal import Terminal
 
@@ -49,7 +49,10 @@ def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
                 terminal.print_line(f"\nServing until Ctrl-C; `{hints.STOP}` stops it from another terminal.")
                 supervisor.wait()
     except KeyboardInterrupt:
-        terminal.print_line(f"\nStopped. The state is kept, and `{hints.DEMO}` resumes from it.")
+        if is_being_deleted(machine.home):
+            terminal.print_line(f"\nStopped by `{hints.PURGE}`, which deletes the state.")
+        else:
+            terminal.print_line(f"\nStopped. The state is kept, and `{hints.DEMO}` resumes from it.")
         return 0 if done else INTERRUPTED
     return 0
 

@@ -47,6 +47,8 @@ if TYPE_CHECKING:
 WEB_SECONDS = 180.0
 # The time for a demo to stop everything, engines included.
 DEMO_STOP_SECONDS = 150.0
+# Follows the process id in the lock file, so the next holder clears it.
+_DELETING = " deleting"
 # How Django prints an error that a command reports on purpose.
 _COMMAND_ERROR = re.compile(r"^CommandError: (.+)", re.MULTILINE | re.DOTALL)
 
@@ -272,13 +274,20 @@ def _is_engine_process(process: OsProcess) -> bool:
     return any(argument == "flowplane_engine" or argument.endswith("/nats-server") for argument in process.command)
 
 
-def _stop_running_demo(home: Home) -> None:
+def is_being_deleted(home: Home) -> bool:
+    """Return whether the holder of the lock was interrupted by a command that goes on to delete the state."""
+    return home.lock.read_text(encoding="ascii").endswith(_DELETING)
+
+
+def _stop_running_demo(home: Home, *, with_state: bool) -> None:
     """Interrupt a demo that is running in this state directory, as Ctrl-C would, and wait until it exits."""
     try:
         with lock_home(home):
             return
     except SetupError:
-        pid = home.lock.read_text(encoding="ascii")
+        pid = home.lock.read_text(encoding="ascii").removesuffix(_DELETING)
+    if pid and with_state:
+        home.lock.write_text(pid + _DELETING, encoding="ascii")
     holder = [OsProcess(int(pid))] if pid else []
     stop(holder, lambda process: process.has_open(home.lock), grace_seconds=DEMO_STOP_SECONDS)
 
@@ -290,7 +299,7 @@ def take_down(home: Home, ports: ServerPorts, *, with_state: bool) -> bool:
             purge(home)
         return False
     prepare(home)
-    _stop_running_demo(home)
+    _stop_running_demo(home, with_state=with_state)
     with lock_home(home):
         halt(home, Supervisor(home, ports))
         stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
