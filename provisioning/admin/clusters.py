@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
+from string import hexdigits
 from typing import Any
 from uuid import UUID
 
 from django.contrib import admin, messages
-from django.db.models import QuerySet
+from django.db.models import Q, QuerySet
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
 from django.template.response import TemplateResponse
 from django.urls import URLPattern, path
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
-from django.utils.text import Truncator
+from django.utils.text import Truncator, smart_split, unescape_string_literal
 from django.views.decorators.http import require_POST
 
 from common.errors import Permanent, Temporary
@@ -38,7 +39,7 @@ from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of, page_of, yes_or_no
 from tenants.auth.operators import may_write
-from tenants.models import AuditEvent, Credential, Membership
+from tenants.models import AuditEvent, Credential, Membership, Organization
 from tenants.roles import Role
 
 
@@ -125,6 +126,14 @@ class PauseFilter(admin.SimpleListFilter):
         return (
             queryset.exclude(pause_reason="") if self.value() == "any" else queryset.filter(pause_reason=self.value())
         )
+
+
+def _match_word(word: str) -> Q:
+    """Match as Django's search does, but without its join, and without turning every id into text for any word."""
+    if word.startswith(('"', "'")) and word[0] == word[-1]:
+        word = unescape_string_literal(word)
+    by_name = Q(name__icontains=word) | Q(organization__in=Organization.objects.filter(name__icontains=word))
+    return by_name | Q(id__contains=word.lower()) if set(word) <= {*hexdigits, "-"} else by_name
 
 
 @admin.register(Cluster)
@@ -240,7 +249,7 @@ class ClusterAdmin(OperatorAdmin):
         """Find a whole id by its index. Any other text takes a scan, which the count and the page then share."""
         if cluster_id := parse_id(search_term.strip()):
             return queryset.filter(pk=cluster_id), False
-        found, _ = super().get_search_results(request, queryset, search_term)
+        found = queryset.filter(*map(_match_word, smart_split(search_term)))
         if search_term and len(keys := list(found.order_by().values_list("pk", flat=True)[:MAX_KEYS])) < MAX_KEYS:
             return queryset.filter(pk__in=keys), False
         return found, False

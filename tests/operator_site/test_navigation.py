@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 from django.contrib import admin
+from django.db import connection
+from django.test.utils import CaptureQueriesContext
 
 from config.web.operator_tabs import TABS
 from provisioning import services
@@ -42,8 +44,11 @@ def test_a_long_list_is_counted_as_far_as_it_is_read(site):
 def test_a_cluster_is_found_by_its_name_its_id_or_a_part_of_either(site, acorn, region):
     row, _ = make_clusters(acorn, 2)
     Cluster.objects.filter(pk=row.pk).update(name="shipping")
-    for text in ("SHIP", str(row.pk), str(row.pk)[:8]):
-        assert list(site.get("/operator/provisioning/cluster/", {"q": text}).context["cl"].result_list) == [row]
+    for text in ("SHIP", str(row.pk), str(row.pk)[:8].upper(), f'"{acorn.name}" ship'):
+        with CaptureQueriesContext(connection) as statements:
+            assert list(site.get("/operator/provisioning/cluster/", {"q": text}).context["cl"].result_list) == [row]
+    (scan,) = (it["sql"] for it in statements if "%ship%" in it["sql"])
+    assert ("JOIN" in scan, '"id"::text' in scan) == (False, False)
 
 
 def test_organizations_of_one_name_differ_by_id_and_owner(site, alice, charlie):
