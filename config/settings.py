@@ -22,6 +22,7 @@ from provisioning.domain.enums import (
     StepKind,
     StepState,
 )
+from provisioning.domain.notices import NoticeKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
 from tenants.actor import PrincipalKind
@@ -106,6 +107,7 @@ MIDDLEWARE = [
     "django.middleware.security.SecurityMiddleware",
     "config.web.view_paths.ViewPathMiddleware",
     "console.assets.StaticFilesMiddleware",
+    "console.status_page.StatusPageMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
     "config.monitoring.health.HostCheckMiddleware",
     "django.middleware.csrf.CsrfViewMiddleware",
@@ -249,6 +251,7 @@ SPECTACULAR_SETTINGS = {
         "StepKindEnum": [kind.value for kind in StepKind],
         "StepStateEnum": [state.value for state in StepState],
         "LifecycleEnum": [member.value for member in Lifecycle],
+        "NoticeKindEnum": [member.value for member in NoticeKind],
         "PhaseEnum": [member.value for member in Phase],
         "TruthEnum": [member.value for member in ConditionStatus],
         "ConditionTypeEnum": [member.value for member in ConditionType],
@@ -329,6 +332,15 @@ ARREARS_GRACE_DAYS = env.number("ARREARS_GRACE_DAYS", 14)
 
 # --- Observability ---------------------------------------------------------------------------------------------------
 METRICS_TOKEN = env.text("METRICS_TOKEN", "")
+# Where the clock process reaches the web process, and the optional bucket for a copy of the status page.
+STATUS_WEB_URL = env.optional_web_address("STATUS_WEB_URL")
+_status = env.all_or_none(
+    "STATUS_S3_ENDPOINT", "STATUS_S3_REGION", "STATUS_S3_BUCKET", "STATUS_S3_ACCESS_KEY", "STATUS_S3_SECRET_KEY"
+)
+STATUS_STORE: dict[str, Any] | None = _status and {
+    **{name.removeprefix("STATUS_S3_").lower(): value for name, value in _status.items()},
+    "endpoint": env.web_address("STATUS_S3_ENDPOINT"),
+}
 # The heartbeat file of the worker, clock and watch processes (common/pulse.py).
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")

@@ -18,7 +18,7 @@ from django.utils.cache import patch_vary_headers
 from whitenoise.middleware import WhiteNoiseMiddleware
 
 _COMPRESSIBLE = (".css", ".js", ".svg")
-_ACCEPTS_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))")
+ACCEPTS_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))")
 
 
 class FingerprintedStorage(StaticFilesStorage):
@@ -43,7 +43,7 @@ class StaticFilesMiddleware(WhiteNoiseMiddleware):
         if not name.endswith(_COMPRESSIBLE):
             return response
         patch_vary_headers(response, ["Accept-Encoding"])
-        if response.status_code == HTTPStatus.OK and _ACCEPTS_GZIP.search(request.headers.get("Accept-Encoding", "")):
+        if response.status_code == HTTPStatus.OK and ACCEPTS_GZIP.search(request.headers.get("Accept-Encoding", "")):
             body = _compress(name)
             response.streaming_content = [body] if request.method == "GET" else []
             response["Content-Encoding"], response["Content-Length"] = "gzip", len(body)

@@ -6,7 +6,7 @@ from provisioning.services.operator.actions import ACTIONS
 
 # What operators can add, change and remove on the operator site, by its name in audit events.
 _OPERATOR_TARGETS = {
-    "announcement": "an announcement",
+    "announcement": "a service notice",
     "billingaccount": "the billing details",
     "channel": "a release channel",
     "coupon": "a coupon",
@@ -134,6 +134,8 @@ SENTENCES: dict[str, str] = {
     "operation.cancelled": "Cancelled an operation",
     "operation.retry_requested": "Asked to retry an operation",
     "operator.adjustment.added": "Added a charge or a credit",
+    "operator.announcement.published": "Published a service notice",
+    "operator.announcement.updated": "Posted an update to a service notice",
     "operator.arrears.time_granted": "Granted more time to pay",
     "operator.cluster.released": "Resumed changes to a paused cluster",
     "operator.cluster.logs_read": "Read the figures and logs of a cluster’s nodes",

@@ -21,10 +21,12 @@ from console.manual.topics import help_url
 from console.navigation import Link, account_links, organization_links
 from console.times import zone_named
 from provisioning import selectors as fleet
+from provisioning.selectors.service_notices import NoticeDetail, current_notices, public_notices
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.auth import actor_of, sign_up
 from tenants.paging import Page
+from tenants.scoping import scope
 
 # While a console view runs, `request.META` holds its actor, whose row-level security scope is set.
 VIEW_ACTOR_KEY = "flowplane.view_actor"
@@ -48,9 +50,12 @@ class PageFrame:
         return next((row for row in self.organizations if row.id == self.actor.organization_id), None)
 
     @property
-    def announcements(self) -> Sequence[str]:
-        """Operator announcements shown to all users."""
-        return fleet.announcements()
+    def notices(self) -> Sequence[NoticeDetail]:
+        """The service notices that concern the organization."""
+        with transaction.atomic(savepoint=False):
+            if VIEW_ACTOR_KEY not in self._request.META:
+                scope(organization_id=self.actor.organization_id)
+            return current_notices(self.actor)
 
     @cached_property
     def navigation(self) -> Sequence[Link]:
@@ -107,5 +112,6 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "company": _company_sign_in(),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
+        "public_notices": public_notices,
         "has_mailbox": settings.MAILBOX_DIR is not None,
     }

@@ -154,6 +154,7 @@ def environment(
     """
     environ = os.environ if environ is None else environ
     ports = ports or chosen_ports(environ)
+    is_supervised_clock = environ.get("SUPERVISOR_PROCESS_NAME") == "clock"
     releases = (*find_earlier_releases(binaries.engine), environ.get("FLOWPLANE_ENGINE_RELEASES"), binaries.engine)
     return {
         **base_environment(environ),
@@ -171,6 +172,8 @@ def environment(
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
         **({"FLOWPLANE_ENGINE_USER": home.account.name} if home.account else {}),
+        # Only under the supervisor is the web process known to have this port.
+        **({"FLOWPLANE_STATUS_WEB_URL": f"http://127.0.0.1:{ports.plain}"} if is_supervised_clock else {}),
     }
 
 

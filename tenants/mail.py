@@ -36,6 +36,9 @@ FIRST_RETRY = timedelta(seconds=10)
 RETRY_FACTOR = 4
 # Lets the on-commit task run first. Polling only picks up mails that the task missed.
 POLL_GRACE = timedelta(seconds=5)
+# These go to thousands at once, so they have their own sender and delay no other mail. The most urgent kind is first.
+BULK_KINDS = (MailKind.SERVICE_NOTICE, MailKind.PRICES_RAISED)
+_BULK_BATCH = 100
 
 # Many servers reject the client only at the recipient step, when they are shutting down or require a login.
 _CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
@@ -91,7 +94,9 @@ def deliver_overdue(limit: int) -> int:
 
     Stops at the first server failure, so an unresponsive server costs one timeout instead of `limit`.
     """
-    overdue = OutgoingMail.objects.filter(due_at__lte=Now() - POLL_GRACE).order_by("due_at")
+    overdue = (
+        OutgoingMail.objects.filter(due_at__lte=Now() - POLL_GRACE).exclude(kind__in=BULK_KINDS).order_by("due_at")
+    )
     sent = 0
     for mail_id in list(overdue.values_list("pk", flat=True)[:limit]):
         result = _attempt(mail_id)
@@ -101,15 +106,30 @@ def deliver_overdue(limit: int) -> int:
     return sent
 
 
+def has_due_bulk() -> bool:
+    """Return whether `deliver_bulk` has work."""
+    return OutgoingMail.objects.filter(due_at__lte=Now(), kind__in=BULK_KINDS).exists()
+
+
+def deliver_bulk() -> None:
+    """Send mails of the `BULK_KINDS` until none is due, or the server fails. Calls the mail server."""
+    due = OutgoingMail.objects.filter(due_at__lte=Now()).order_by("due_at").values_list("pk", flat=True)
+    while batch := next(filter(None, (due.filter(kind=kind)[:_BULK_BATCH] for kind in BULK_KINDS)), None):
+        for mail_id in batch:
+            if _attempt(mail_id) is DeliveryResult.SERVER_UNAVAILABLE:
+                return
+
+
 def backlog() -> QuerySet[OutgoingMail]:
     """Return the unsent mails whose age indicates that delivery is broken.
 
     Rejected mails are excluded, because any visitor can enter an invalid address. A mail awaiting a retry is excluded
-    if other mails have been sent since.
+    if other mails have been sent since, and bulk mail while its queue moves.
     """
     sent_since = OutgoingMail.objects.filter(sent_at__gt=OuterRef("created_at"))
     unsent = OutgoingMail.objects.filter(due_at__isnull=False, sent_at=None, refused_at=None)
-    return unsent.filter(Q(attempts=0) | ~Exists(sent_since))
+    is_moving = Exists(OutgoingMail.objects.filter(kind__in=BULK_KINDS, sent_at__gt=Now() - timedelta(minutes=1)))
+    return unsent.filter(Q(attempts=0) | ~Exists(sent_since)).exclude(Q(kind__in=BULK_KINDS) & is_moving)
 
 
 def render(row: OutgoingMail) -> RenderedMail | None:

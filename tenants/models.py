@@ -68,6 +68,13 @@ class User(AbstractBaseUser, PermissionsMixin):
     def __str__(self) -> str:
         return self.email
 
+    def save(self, *args: Any, **kwargs: Any) -> None:
+        """With a new password, delete the operator tokens that an intruder may have created with the old one."""
+        # Django leaves this unset when it only hashes the same password again.
+        if self.is_staff and getattr(self, "_password", None) is not None:
+            OperatorToken.objects.filter(owner=self.pk).delete()
+        super().save(*args, **kwargs)
+
     @property
     def name(self) -> str:
         """What an operator's action calls the account."""
@@ -395,6 +402,7 @@ class MailKind(models.TextChoices):
     INVOICE_ISSUED = "invoice_issued"
     INVOICE_OVERDUE = "invoice_overdue"
     PRICES_RAISED = "prices_raised"
+    SERVICE_NOTICE = "service_notice"
     CHARGE_FAILED = "charge_failed"
     OPERATOR_ACTION = "operator_action"
     CLOSURE = "closure"

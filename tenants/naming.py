@@ -51,11 +51,16 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
 
 def clean_reason(reason: str) -> str:
     """Return an operator's reason as one line. Raises `InvalidRequest`."""
+    return clean_line(reason, field="reason", max_length=MAX_REASON_LENGTH)
+
+
+def clean_line(text: str, *, field: str, max_length: int) -> str:
+    """Return a text as one line. Raises `InvalidRequest`."""
     try:
-        return clean_name(" ".join(reason.split()), max_length=MAX_REASON_LENGTH)
+        return clean_name(" ".join(text.split()), max_length=max_length)
     except InvalidName:
         raise InvalidRequest(
-            f"Give a reason of 1 to {MAX_REASON_LENGTH} characters, without invisible ones.", field="reason"
+            f"Give a {field} of 1 to {max_length} characters, without invisible ones.", field=field
         ) from None
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from uuid import UUID
 
 from billing.models import BillingAccount
@@ -11,10 +12,17 @@ from tenants.roles import Role
 
 def list_recipients(organization_id: UUID) -> list[str]:
     """Return the billing address, or else the addresses of the owner and the members with the billing role."""
-    account = BillingAccount.objects.for_organization(organization_id).exclude(email="").first()
-    if account:
-        return [account.email]
-    members = Membership.objects.for_organization(organization_id).filter(
-        role__in=(Role.OWNER, Role.BILLING), user__is_active=True
+    return load_recipients([organization_id])[organization_id]
+
+
+def load_recipients(organization_ids: Collection[UUID]) -> dict[UUID, list[str]]:
+    """Return `list_recipients` for each of these organizations. At most two queries."""
+    accounts = BillingAccount.objects.filter(organization__in=organization_ids).exclude(email="")
+    found = {key: [address] for key, address in accounts.values_list("organization", "email")}
+    others: dict[UUID, list[str]] = {key: [] for key in organization_ids if key not in found}
+    members = Membership.objects.filter(
+        organization__in=others, role__in=(Role.OWNER, Role.BILLING), user__is_active=True
     )
-    return sorted(members.values_list("user__email", flat=True))
+    for key, address in sorted(members.values_list("organization", "user__email")):
+        others[key].append(address)
+    return found | others

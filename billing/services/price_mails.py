@@ -9,17 +9,20 @@ from uuid import UUID
 from billing.models import PastSubscription
 from billing.pricing.changes import PriceChange
 from billing.selectors.price_changes import load_price_changes
-from billing.selectors.recipients import list_recipients
+from billing.selectors.recipients import load_recipients
 from tenants import mail
-from tenants import services as tenancy
 from tenants.models import MailKind, Organization, OutgoingMail
+from tenants.services.mails import queue_bulk_mail
 
 
 def announce_increases(changes: Mapping[UUID, PriceChange], at: datetime) -> None:
     """Queue a mail for each recipient of the organizations whose prices rise at this time."""
-    for key, change in changes.items():
-        for address in list_recipients(key) if change.is_increase else ():
-            tenancy.queue_mail(kind=MailKind.PRICES_RAISED, address=address, subject_id=f"{key}@{int(at.timestamp())}")
+    recipients = load_recipients([key for key, change in changes.items() if change.is_increase])
+    queue_bulk_mail(
+        OutgoingMail(kind=MailKind.PRICES_RAISED, address=address, subject_id=f"{key}@{int(at.timestamp())}")
+        for key, addresses in recipients.items()
+        for address in addresses
+    )
 
 
 def announce_new_plan(organization_id: UUID) -> None:

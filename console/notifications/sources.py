@@ -12,11 +12,11 @@ from django.utils.timesince import timeuntil
 from console.labels import operation_title
 from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
-from provisioning import selectors
 from provisioning.domain.enums import BackupState
 from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
+from provisioning.selectors.service_notices import current_notices
 from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
@@ -24,9 +24,10 @@ from tenants.selectors import expiring_credentials
 EXPIRY_WARNING = timedelta(days=14)
 
 
-def _announcements(_actor: Actor) -> Iterator[Notification]:
-    for text in selectors.announcements():
-        yield Notification(f"announcement/{text}", "Announcement", "", detail=text)
+def _service_notices(actor: Actor) -> Iterator[Notification]:
+    for notice in current_notices(actor):
+        text = notice.updates[0].text if notice.updates else notice.row.text
+        yield Notification(f"announcement/{notice.path}{text}", notice.title, notice.mark, notice.path, text)
 
 
 def _clusters_with_alerts(actor: Actor) -> Iterator[Notification]:
@@ -86,7 +87,7 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
 
 # Each source, with the permission that its reader needs.
 SOURCES: tuple[tuple[Source, Permission], ...] = (
-    (_announcements, Permission.ORGANIZATION_READ),
+    (_service_notices, Permission.ORGANIZATION_READ),
     (_clusters_with_alerts, Permission.WORKFLOWS_READ),
     (_blocked_operations, Permission.CLUSTERS_READ),
     (_failed_operations, Permission.CLUSTERS_READ),

@@ -13,8 +13,9 @@ from provisioning.models.clusters import (
     ClusterQuerySet,
 )
 from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
-from provisioning.models.installation import Announcement, Installation, Orphan
+from provisioning.models.installation import Installation, Orphan
 from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenance
+from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
 

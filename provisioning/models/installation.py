@@ -1,4 +1,4 @@
-"""What belongs to no organization: orphans, the installation's own row, and announcements."""
+"""What belongs to no organization: orphans, and the installation's own row."""
 
 from __future__ import annotations
 
@@ -81,14 +81,3 @@ class Installation(models.Model):
 
     def __str__(self) -> str:
         return "This installation"
-
-
-class Announcement(models.Model):
-    """An operator's message to all users, shown above the console's pages."""
-
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    text = models.CharField(max_length=300)
-    ends_at = models.DateTimeField(null=True, blank=True, help_text="In UTC. Empty: it is shown until you delete it.")
-
-    def __str__(self) -> str:
-        return self.text

@@ -33,6 +33,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
 from provisioning.models import (
     IS_MANAGED,
+    Announcement,
     Backup,
     Channel,
     Cluster,
@@ -104,19 +105,19 @@ _AWAITS_NODE = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reaso
 )
 
 
-def _expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
+def expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select running clusters that have been healthy. Those with an open operation are reported through it."""
     changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
     return rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
 
 
 def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
-    return _expected_to_serve(rows).exclude(conditions__contains=_AVAILABLE)
+    return expected_to_serve(rows).exclude(conditions__contains=_AVAILABLE)
 
 
 def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters that serve without one of their nodes. The next failure may stop them."""
-    return _expected_to_serve(rows).filter(_AWAITS_NODE, conditions__contains=_AVAILABLE)
+    return expected_to_serve(rows).filter(_AWAITS_NODE, conditions__contains=_AVAILABLE)
 
 
 def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -130,7 +131,7 @@ def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 def _failing(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select serving clusters whose upkeep fails. Without an operation, no error stalls them."""
-    return _expected_to_serve(rows).filter(
+    return expected_to_serve(rows).filter(
         failures__gte=FAILURES_IN_A_ROW, pause_reason="", conditions__contains=_AVAILABLE
     )
 
@@ -261,6 +262,7 @@ CONCERNS = {
         ),
     ),
     "closures": Concern("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
+    "notice": Concern("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
     "payments": Concern("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
     "numbers": Concern("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
 }

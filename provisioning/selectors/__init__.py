@@ -28,7 +28,6 @@ from provisioning.selectors.clusters import (
 from provisioning.selectors.deletion_limit import unrequested_deletions
 from provisioning.selectors.desired_state import desired_of, last_observed, ref_of
 from provisioning.selectors.erased_backups import revives_erased_data
-from provisioning.selectors.notices import announcements
 from provisioning.selectors.operations import (
     OperationDetail,
     StepDetail,
@@ -62,7 +61,6 @@ __all__ = [
     "ReconcileInput",
     "RestorableRange",
     "StepDetail",
-    "announcements",
     "archive_source",
     "backup",
     "backups_of",

@@ -1,4 +1,4 @@
-"""Read what users should be told: the operators' announcements, and what has happened in their organization."""
+"""Read what users should be told about what has happened in their organization."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from django.db.models.functions import Now
 
 from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind, OperationState
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Announcement, Backup, Cluster, Operation
+from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors.backups import annotated_backups
 from provisioning.selectors.operations import OperationDetail, operations_matching
 from tenants.actor import Actor
@@ -18,12 +18,6 @@ from tenants.roles import Permission
 
 # The most of each kind.
 LIMIT = 10
-
-
-def announcements() -> list[str]:
-    """Return the current announcements. One query."""
-    current = Announcement.objects.exclude(ends_at__lte=Now()).order_by("ends_at", "text")
-    return list(current.values_list("text", flat=True))
 
 
 def clusters_with_alerts(actor: Actor) -> list[Cluster]:

@@ -11,7 +11,7 @@ from django.db.models import OuterRef, QuerySet, Subquery
 from billing.models import Invoice
 from billing.selectors.payments import load_payment_states
 from common.errors import InvalidRequest, NotFound
-from provisioning.models import Cluster, Operation, Region
+from provisioning.models import Announcement, Cluster, Operation, Region
 from provisioning.selectors.clusters import with_operation
 from provisioning.selectors.operations import operations_across_organizations
 from tenants.actor import Actor
@@ -73,6 +73,7 @@ ORGANIZATIONS = OperatorList(_select_organizations)
 USERS = OperatorList(User.objects.all, time_field="date_joined")
 CLOSURES = OperatorList(Closure.objects.all)
 CLUSTERS = OperatorList(lambda: with_operation(Cluster.objects.live()))
+NOTICES = OperatorList(Announcement.objects.all)
 CREDENTIALS = OperatorList(Credential.objects.all)
 REGIONS = OperatorList(Region.objects.all, time_field="")
 OPERATIONS = OperatorList(Operation.objects.all, complete=_add_details)

@@ -8,7 +8,6 @@ from typing import Any, cast
 
 from allauth.account.adapter import DefaultAccountAdapter
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
-from allauth.account.signals import password_changed, password_reset, password_set
 from allauth.core.exceptions import ImmediateHttpResponse
 from allauth.mfa.models import Authenticator
 from allauth.mfa.signals import authenticator_added
@@ -27,7 +26,6 @@ from tenants import selectors
 from tenants.auth import actor_for, actor_of, second_factor, sign_up
 from tenants.models import MailKind, User
 from tenants.services import queue_mail, record_account_change
-from tenants.services.operator_tokens import delete_tokens
 
 log = logging.getLogger(__name__)
 
@@ -156,13 +154,6 @@ class AccountAdapter(DefaultAccountAdapter):
 
     def _record(self, request: HttpRequest, user: User, action: str, **changes: tuple[Any, Any]) -> None:
         record_account_change(actor=actor_for(request, user), user=user, action=action, changes=changes)
-
-
-@receiver([password_changed, password_reset, password_set])
-def _delete_operator_tokens(user: User, **_: Any) -> None:
-    """Delete the tokens that an intruder may have created with the old password."""
-    if user.is_staff:
-        delete_tokens(user=user)
 
 
 @receiver(authenticator_added)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from celery import current_app
 from django.db import transaction
 
@@ -32,6 +34,11 @@ def queue_mail(
 
     # A broker outage must not fail a sign-up. Polling picks up the row later.
     transaction.on_commit(notify_worker, robust=True)
+
+
+def queue_bulk_mail(rows: Iterable[OutgoingMail]) -> None:
+    """Queue mails of the `mail.BULK_KINDS`, which the clock process sends. One statement for each thousand."""
+    OutgoingMail.objects.bulk_create(rows, batch_size=1000)
 
 
 def send_overdue_mail(limit: int = 20) -> int:

@@ -405,12 +405,12 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         stripe = {443} if name == "stripe" else set()
         assert reach["web"] == stores | provider | store | stripe, "web is exposed, so it may reach only what it needs"
         assert reach["worker"] == stores | outside | store
-        assert reach["clock"] == reach["worker"] | stripe
+        assert reach["clock"] == reach["worker"] | stripe | {8000}
         assert reach["watch"] == stores | {6443}
         assert reach["migration"] == {53, 5353, 5432}
         assert all(reach[component] == {53, 5353} for component in reach if component.startswith("trial-"))
         opened = {obj["metadata"]["name"] for obj in policies if "ingress" in obj["spec"]}
-        assert opened == ({"web", "trial-postgres", "trial-redis"} if name == "trial" else {"web"})
+        assert opened == {"web", "status-web"} | ({"trial-postgres", "trial-redis"} if name == "trial" else set())
 
 
 @pytest.mark.parametrize("ports", [{"port": 8443}, {"port": 30000, "endPort": 32767}])

@@ -62,7 +62,7 @@ def test_what_arrives_after_the_list_was_shown_stays_unread(browser, alice, heal
     Announcement.objects.create(text="Upgrade <today>")
     bell = session.post(page("notifications_read"), shown, headers={"HX-Request": "true"}).text
     assert ('"unread-count">1<' in bell, "Upgrade &lt;today&gt;" in bell) == (True, True)
-    assert titles(session, only_unread=True) == ["Announcement"]
+    assert titles(session, only_unread=True) == ["Information"]
 
 
 def test_everybody_hears_of_a_failure_and_only_its_requester_of_a_success(browser, alice, bob, orders):

@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.closing.steps import unzip
+from tests.e2e.notice_pages import check_notice_pages, check_token_pages
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
 from tools.screenshots.tour import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
@@ -121,6 +122,19 @@ def test_pages_of_the_operator_site(ada, checker, stack, cluster_id):
         forms = ("/operator/provisioning/region/local/change/", "/operator/billing/pricebook/add/")
         checker.crawl(*tabs, *forms, follows=lambda _: False)
         assert len(checker.checked) == 12
+    finally:
+        page.context.add_cookies(own)
+
+
+def test_pages_of_operator_tokens_and_notices(ada, checker, stack, cluster_id):
+    page, own = ada.page, ada.page.context.cookies()
+    page.goto("about:blank")
+    page.context.add_cookies(
+        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
+    )
+    try:
+        check_token_pages(ada, checker)
+        check_notice_pages(ada, checker)
     finally:
         page.context.add_cookies(own)
 

@@ -156,7 +156,7 @@ def inspect_as_operator(stack: Stack, operator, cluster_id: str, secrets: Mappin
     operator.press(f"{path}/logs/")
     wait_for(lambda: "Log of node 0" in operator.page(f"{path}/change/") or None, seconds=60, what="The log")
     log.write_text(written)
-    shown = "".join(map(operator.page, (f"{path}/change/", "/operator/", "/operator/busiest/")))
+    shown = "".join(map(operator.page, (f"{path}/change/", "/operator/", "/operator/busiest/", "/status.json")))
     assert all(part in shown for part in (">Serving<", "ERROR quoted", "INFO log_read"))
     assert [name for name, secret in secrets.items() if secret in shown] == []
 

@@ -5,6 +5,8 @@ from uuid import uuid4
 
 import jsonschema
 import pytest
+from django.contrib.auth.hashers import make_password
+from django.core.management import call_command
 from django.db import connection
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
@@ -14,6 +16,7 @@ from drf_spectacular.validation import validate_schema
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import services
+from provisioning.models import Announcement
 from tenants import mail
 from tenants.models import AuditEvent, OperatorToken, OutgoingMail, User
 from tenants.roles import API_SCOPES
@@ -36,7 +39,11 @@ BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release":
 
 def list_requests():
     routes = [route for route in all_routes(API) if not route.pattern.endswith(".json")]
-    return [(method, route.address({"object_id": str(uuid4())})) for route in routes for method in route.methods]
+    return [
+        (method, route.address(dict.fromkeys(route.parameters, str(uuid4()))))
+        for route in routes
+        for method in route.methods
+    ]
 
 
 @pytest.fixture
@@ -74,7 +81,7 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
     client = token_client(site, *{role} - {"viewer"})
     for method, address in list_requests():
         assert getattr(client, method)(f"{address}?dryRun=true").json()["field"] == "dryRun"
-        if method == "post":
+        if method == "post" and "/notices" not in address:  # see test_notices.py
             name = address.rpartition("/")[2]
             is_allowed = role == "fleet" or (role == "support" and name not in ("resize", "upgrade"))
             if name in ("close", "undo-closure"):
@@ -87,9 +94,10 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
 def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, document, cluster, charlie):
     services.create_cluster(actor=charlie.actor, request=cluster_request())
     make_credential(charlie)
+    Announcement.objects.create(text="Later")
     make_invoice(charlie.organization)
     validate_schema(document)
-    assert len(document["paths"]) == len(list_requests())
+    assert sum(map(len, document["paths"].values())) == len(list_requests())
     for path in (path for path in document["paths"] if "{" not in path):
         with CaptureQueriesContext(connection) as statements:
             items = checked(document, path, robot.get(path))["items"]
@@ -149,11 +157,20 @@ def test_a_token_ends_with_its_time_and_its_owners_rights(robot, operator, end, 
     assert robot.post(f"{API}clusters/{uuid4()}/restart", REASON, format="json").status_code == status
 
 
+def test_a_password_from_the_shell_ends_the_tokens_and_a_new_hash_does_not(robot, operator, monkeypatch):
+    earlier = operator.password = make_password("old", hasher="pbkdf2_sha256", salt="short")
+    assert operator.check_password("old")
+    assert (operator.password != earlier, robot.get(f"{API}regions").status_code) == (True, 200)
+    monkeypatch.setattr("getpass.getpass", lambda prompt: "seven green ladders")
+    call_command("changepassword", operator.email)
+    assert robot.get(f"{API}regions").status_code == 401
+
+
 @pytest.mark.parametrize("is_reset", [False, True])
 def test_a_new_token_is_announced_and_ends_with_the_password(robot, operator, client, is_reset):
     assert "an operator token was created" in mail.render(OutgoingMail.objects.get(user=operator)).subject
     other, url = token_client(sign_in()), reverse("account_change_password")
-    operator.set_password("old")
+    operator.password = make_password("old")
     operator.save()
     if is_reset:
         body = mail.render(OutgoingMail(kind="reset_password", user=operator)).body

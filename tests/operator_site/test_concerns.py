@@ -18,7 +18,7 @@ from embedded.setup import CHECKOUT
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
-from provisioning.models import Cluster, Installation, KeptFigures, Region, Release
+from provisioning.models import Announcement, Cluster, Installation, KeptFigures, Region, Release
 from provisioning.monitoring import survey
 from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
@@ -107,6 +107,7 @@ def break_rows(person):
     rows |= dict.fromkeys(("stale", "own_backup", "authority"), installation)
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
+    rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
     rows["numbers"] = NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})[0]
     return rows

@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from django.db import connection
 from django.urls import reverse
 
 from billing.models import LimitException, Plan, PriceBook, Subscription
@@ -12,8 +13,11 @@ from tenants import mail
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail
+from tenants.roles import Role
+from tests.architecture.conftest import rolled_back
 from tests.billing.rows import backdate, make_price_book
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.factories import make_person
 from tests.operator_site.pages import add, change, confirm, initial_form_data, submit
 from tests.provisioning.helpers import OPERATOR
 
@@ -105,6 +109,22 @@ def test_a_smaller_allowance_is_an_increase(site, draft, alice, allowance, is_to
     submit(site, reverse("admin:billing_pricebook_publish", args=[draft.pk]))
 
     assert OutgoingMail.objects.filter(kind=MailKind.PRICES_RAISED, address=alice.user.email).exists() is is_told
+
+
+def test_more_organizations_take_no_more_statements_to_hear_of_a_rise(site, draft, alice):
+    PriceBook.objects.filter(pk=draft.pk).update(monthly_fee=9900)
+    counts = []
+    for more in (1, 5):
+        for _ in range(more):
+            backdate(make_person(role=Role.OWNER).organization)
+        site.get("/operator/")
+        with rolled_back():
+            url = reverse("admin:billing_pricebook_publish", args=[draft.pk])
+            statements = []
+            with connection.execute_wrapper(lambda run, *args, seen=statements: seen.append(args[0]) or run(*args)):
+                submit(site, url)
+            counts.append((len(statements), len(price_mails())))
+    assert counts[1] == (counts[0][0], counts[0][1] + 5)
 
 
 def test_a_dearer_plan_is_announced(site, draft, alice):

@@ -1,4 +1,4 @@
-"""Support tasks on the operator site: accounts, ownership and announcements."""
+"""Support tasks on the operator site: accounts and ownership."""
 
 from __future__ import annotations
 
@@ -6,14 +6,12 @@ import pytest
 from allauth.mfa.models import Authenticator
 from allauth.socialaccount.models import SocialAccount
 from django.core.management import call_command
-from django.db.models.functions import Now
 from django.urls import reverse
 
-from provisioning.models import Announcement
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent, Membership, OutgoingMail, User
 from tests.factories import make_person, make_user
-from tests.operator_site.pages import add, change, page
+from tests.operator_site.pages import change, page
 
 pytestmark = pytest.mark.django_db
 
@@ -121,10 +119,3 @@ def test_sites_link_to_each_other_for_users_with_access_to_both(site, alice, bro
     both = browser(make_person(is_staff=True))
     assert "Open the console" in page(both, "index")
     assert "/operator/" in both.get(reverse("console:clusters")).text
-
-
-def test_an_announcement_is_shown_in_the_console_until_it_ends(site, alice, browser):
-    assert not add(site, Announcement, text="Upgrade <today>")
-    assert "Upgrade &lt;today&gt;" in browser(alice).get(reverse("console:clusters")).text
-    Announcement.objects.update(ends_at=Now())
-    assert "today&gt;" not in browser(alice).get(reverse("console:clusters")).text

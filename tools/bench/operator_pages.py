@@ -39,6 +39,7 @@ PAGES = {
     "Organizations": "tenants/organization/",
     "An organization": "tenants/organization/{organization}/change/",
     "Closures": "tenants/closure/",
+    "Service notices": "provisioning/announcement/",
     "Regions": "provisioning/region/",
     "A region": "provisioning/region/local/change/",
     "Upgrades": "upgrades/",

@@ -87,6 +87,14 @@ groups:
           concern: unreachable
           summary: The region {{ $labels.region }} is unreachable.
           runbook: docs/runbook.md#a-region-is-unreachable
+      - alert: FlowplaneNoticeUnpublished
+        expr: max without (instance, pod) (flowplane_concerns{concern="notice"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          concern: notice
+          summary: Teams have not been told of an unreachable region. Publish or delete the drafted service notice.
+          runbook: docs/runbook.md#a-region-is-unreachable
       - alert: FlowplaneRegionNotWatched
         expr: max without (instance, pod) (flowplane_region_watched) == 0
         for: 2m

@@ -62,6 +62,9 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- if eq .component "web" }}
   {{- include "flowplane.signInSettings" ($values.signIn | default dict) }}
   {{- end }}
+  {{- if eq .component "clock" }}
+  - {name: FLOWPLANE_STATUS_WEB_URL, value: "http://web"}
+  {{- end }}
   - {name: FLOWPLANE_LOG_FORMAT, value: {{ $values.options.logFormat }}}
   - {name: FLOWPLANE_API_READS, value: {{ int64 $values.options.apiReads | quote }}}
   - {name: FLOWPLANE_API_WRITES, value: {{ int64 $values.options.apiWrites | quote }}}

@@ -54,6 +54,24 @@ spec:
       ports:
         - {port: 8000, protocol: TCP}
 {{- end }}
+{{- /* The clock process measures the web process for the status page. */}}
+{{- range list (list "clock" "Egress" "to" "web") (list "web" "Ingress" "from" "clock") }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" (printf "status-%s" (first .))) | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "flowplane.componentPods" (dict "root" $root "components" (list (first .))) | nindent 4 }}
+  policyTypes: [{{ index . 1 }}]
+  {{ index . 1 | lower }}:
+    - {{ index . 2 }}:
+        - podSelector:
+            {{- include "flowplane.componentPods" (dict "root" $root "components" (list (last .))) | nindent 12 }}
+      ports:
+        - {port: 8000, protocol: TCP}
+{{- end }}
 {{- range $stores }}
 {{- $isTrial := (get $root.Values.trial .trial).enabled }}
 {{- $target := get $policy .name }}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from provisioning import services
 from provisioning.api.operator import queries, schemas
+from provisioning.api.operator.notices import NOTICE_ROUTES
 from provisioning.api.operator.views import action_route, control_route, read_routes
 from provisioning.api.schemas.closures import ClosureSchema
 from provisioning.selectors import operator_lists as lists
@@ -18,6 +19,7 @@ urlpatterns = [
     *read_routes("credential", lists.CREDENTIALS, schemas.FleetCredentialSchema, queries.FleetCredentialQuery),
     *read_routes("region", lists.REGIONS, schemas.FleetRegionSchema, PageQuery, key="slug"),
     *read_routes("operation", lists.OPERATIONS, schemas.FleetOperationSchema, queries.FleetOperationQuery),
+    *NOTICE_ROUTES,
     *read_routes("invoice", lists.INVOICES, schemas.FleetInvoiceSchema, queries.OwnedQuery),
     *read_routes("audit-event", lists.AUDIT_EVENTS, schemas.FleetAuditEventSchema, queries.FleetAuditQuery),
     *map(action_route, ACTIONS),

@@ -191,10 +191,10 @@ class StoreClient:
                 response.close()
                 response.release_conn()
 
-    def write(self, key: str, content: bytes) -> None:
+    def write(self, key: str, content: bytes, headers: dict[str, str] | None = None) -> None:
         """See `Bucket`."""
         with _translate_errors():
-            self._client._put_object(self._settings.bucket, key, content, _checksum_of(content))
+            self._client._put_object(self._settings.bucket, key, content, {**_checksum_of(content), **(headers or {})})
 
     def write_parts(self, key: str, size: int, read_part: Callable[[int], bytes], is_late: Callable[[], bool]) -> bool:
         """See `Bucket`. An upload that could not be found again is finished, however late it is."""

@@ -16,6 +16,7 @@ from django.db import close_old_connections, connection
 from billing.services import arrears, backup_storage, collection, invoice_mails, invoices, receivables, rollup
 from common import pulse
 from provisioning.monitoring import readings, revenue, survey
+from provisioning.monitoring.status import recording, static_copy
 from provisioning.reconciler.periodic import (
     DuePoller,
     clean_up_regions,
@@ -24,11 +25,19 @@ from provisioning.reconciler.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import alert_mails, schedules, sleep, stale_database, store_cleanup, store_usage
+from provisioning.services import (
+    alert_mails,
+    notice_mails,
+    schedules,
+    sleep,
+    stale_database,
+    store_cleanup,
+    store_usage,
+)
 from provisioning.services.closing import progress as closing
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.sql import is_unavailable
-from tenants import idempotency
+from tenants import idempotency, mail
 from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.services import retention
@@ -52,6 +61,8 @@ PAYMENTS_EVERY_SECONDS = 2.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 ROLLUP_EVERY_SECONDS = 300.0
 LOGS_EVERY_SECONDS = 2.0
+STATUS_EVERY_SECONDS = 10.0
+STATUS_COPY_EVERY_SECONDS = 60.0
 REVENUE_EVERY_SECONDS = 300.0
 RETENTION_EVERY_SECONDS = 300.0
 IDEMPOTENCY_EVERY_SECONDS = 3600.0
@@ -76,6 +87,8 @@ class Command(BaseCommand):
             (REGION_RECORD_EVERY_SECONDS, sync_region_records),
             (TICK_SECONDS, lambda: poller.poll(now=time.monotonic())),
             (MAIL_EVERY_SECONDS, tenancy.send_overdue_mail),
+            (MAIL_EVERY_SECONDS, BackgroundTask(notice_mails.queue_due_mails, is_due=notice_mails.has_due)),
+            (MAIL_EVERY_SECONDS, BackgroundTask(mail.deliver_bulk, is_due=mail.has_due_bulk)),
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
@@ -96,6 +109,8 @@ class Command(BaseCommand):
             (survey.INTERVAL.total_seconds(), BackgroundTask(survey.keep_survey)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(readings.read_due)),
             (LOGS_EVERY_SECONDS, BackgroundTask(readings.read_requested, is_due=readings.has_requests)),
+            (STATUS_EVERY_SECONDS, BackgroundTask(recording.record_status, is_due=recording.is_due)),
+            (STATUS_COPY_EVERY_SECONDS, BackgroundTask(static_copy.StatusCopier())),
             (REVENUE_EVERY_SECONDS, BackgroundTask(revenue.keep_revenue)),
             (CLEANUP_EVERY_SECONDS, BackgroundTask(closing.advance_due, is_due=closing.has_due)),
             (RETENTION_EVERY_SECONDS, collection.delete_old_events),

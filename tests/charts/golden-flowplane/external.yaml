@@ -100,6 +100,80 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  name: status-clock
+  namespace: flowplane
+  labels:
+    app.kubernetes.io/name: flowplane
+    app.kubernetes.io/instance: north
+    app.kubernetes.io/component: network
+    app.kubernetes.io/managed-by: Helm
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: flowplane
+      app.kubernetes.io/instance: north
+    matchExpressions:
+    - key: app.kubernetes.io/component
+      operator: In
+      values:
+      - clock
+  policyTypes:
+  - Egress
+  egress:
+  - to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: flowplane
+          app.kubernetes.io/instance: north
+        matchExpressions:
+        - key: app.kubernetes.io/component
+          operator: In
+          values:
+          - web
+    ports:
+    - port: 8000
+      protocol: TCP
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: status-web
+  namespace: flowplane
+  labels:
+    app.kubernetes.io/name: flowplane
+    app.kubernetes.io/instance: north
+    app.kubernetes.io/component: network
+    app.kubernetes.io/managed-by: Helm
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: flowplane
+      app.kubernetes.io/instance: north
+    matchExpressions:
+    - key: app.kubernetes.io/component
+      operator: In
+      values:
+      - web
+  policyTypes:
+  - Ingress
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: flowplane
+          app.kubernetes.io/instance: north
+        matchExpressions:
+        - key: app.kubernetes.io/component
+          operator: In
+          values:
+          - clock
+    ports:
+    - port: 8000
+      protocol: TCP
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
   name: database
   namespace: flowplane
   labels:
@@ -799,6 +873,8 @@ spec:
           value: '43200'
         - name: FLOWPLANE_MFA
           value: 'on'
+        - name: FLOWPLANE_STATUS_WEB_URL
+          value: http://web
         - name: FLOWPLANE_LOG_FORMAT
           value: json
         - name: FLOWPLANE_API_READS
@@ -892,6 +968,8 @@ spec:
           value: '43200'
         - name: FLOWPLANE_MFA
           value: 'on'
+        - name: FLOWPLANE_STATUS_WEB_URL
+          value: http://web
         - name: FLOWPLANE_LOG_FORMAT
           value: json
         - name: FLOWPLANE_API_READS

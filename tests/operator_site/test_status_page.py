@@ -1,0 +1,181 @@
+"""The public status page says what was measured, and "unknown" otherwise."""
+
+import gzip
+import re
+import socket
+from dataclasses import asdict
+from datetime import timedelta
+from xml.etree.ElementTree import fromstring
+
+import pytest
+from django.db import OperationalError
+from django.db.models.functions import Now
+from django.utils import timezone
+from minio import Minio
+
+from console import status_page
+from provisioning.models import Announcement, Cluster, ClusterReading, KeptFigures, Region
+from provisioning.monitoring.status import measuring, recording
+from provisioning.monitoring.status.static_copy import StatusCopier
+from tests.conftest import WebClient
+from tests.provisioning.backends.conftest import served_store
+from tests.provisioning.conftest import make_clusters
+from tests.provisioning.rows import make_backup
+
+pytestmark = pytest.mark.django_db
+
+EARLIER = Now() - timedelta(minutes=6)
+
+
+def available(status, reason=""):
+    return {"conditions": [{"type": "Available", "status": status, "reason": reason}]}
+
+
+@pytest.fixture
+def fleet(acorn, region):
+    Region.objects.exclude(pk="pretend").delete()
+    Region.objects.update(answered_at=Now())
+    rows = make_clusters(acorn, 40)
+    Cluster.objects.update(was_healthy=True, backup_every_hours=1, observed_at=EARLIER, **available("True"))
+    return rows
+
+
+@pytest.fixture
+def refusing_address():
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{reserved.getsockname()[1]}"
+
+
+def report():
+    return WebClient().get("/status.json").json()
+
+
+def measure():
+    recording.record_status()
+    return " ".join(component["state"] for component in report()["components"])
+
+
+@pytest.mark.parametrize(
+    ("count", "fields", "states"),
+    [
+        (1, available("False"), "operational operational"),
+        (2, available("False"), "degraded operational"),
+        (20, available("False"), "outage operational"),
+        (20, available("Unknown"), "unknown unknown"),
+        (20, {"due_at": EARLIER}, "unknown unknown"),
+        (20, available("True", "ArchiveFailing"), "operational outage"),
+        (2, {"created_at": Now() - timedelta(days=1)}, "operational degraded"),
+        (40, {"lifecycle": "suspended", **available("False")}, "unused unused"),
+    ],
+)
+def test_a_region_is_as_healthy_as_its_clusters(fleet, count, fields, states):
+    Cluster.objects.filter(pk__in=[row.pk for row in fleet[:count]]).update(**fields)
+    assert measure() == states
+
+
+def test_silent_nodes_and_failed_backups_count(fleet, django_assert_num_queries):
+    for row in fleet[:2]:
+        ClusterReading.objects.create(cluster=row, read_at=Now(), nodes=[{"status": measuring.NodeStatus.NO_RESPONSE}])
+        make_backup(row, state="failed", finished_at=timezone.now())
+    assert measure() == "degraded degraded"
+    with django_assert_num_queries(2):
+        measuring.measure_regions(timezone.now())
+
+
+def test_only_a_connection_tells_of_an_unreachable_region(fleet, settings, refusing_address, monkeypatch):
+    Region.objects.update(unreachable_since=Now())
+    Cluster.objects.update(endpoint_grpc=refusing_address)
+    assert measure() == "unknown unknown"
+    settings.EDGE_CHECK = True
+    assert measure() == "outage unknown"
+    asked = []
+    monkeypatch.setattr(measuring, "find_client_failure", lambda address, _: asked.append(address))
+    assert (measure(), len(asked)) == ("operational unknown", measuring.PROBES_PER_REGION)
+
+
+def test_a_web_process_that_is_down_is_an_outage(fleet, settings, refusing_address, monkeypatch):
+    monkeypatch.setattr(measuring, "WEB_PAUSES_SECONDS", (0, 0))
+    settings.STATUS_WEB_URL = f"http://{refusing_address}"
+    assert measure() == "outage outage operational operational"
+
+
+def test_each_minute_counts_once_for_90_days_and_a_gap_is_unknown(fleet, monkeypatch):
+    now = timezone.now()
+    monkeypatch.setattr(timezone, "now", lambda: now)
+    for ago, status in ((90, "False"), (3, "False"), (3, "False"), (2, "True"), (1, "True")):
+        monkeypatch.setattr(recording, "database_now", lambda ago=ago: now - timedelta(days=ago))
+        Cluster.objects.update(**available(status))
+        recording.record_status()
+    found = report()
+    engines = found["components"][0]
+    assert (found["state"], engines["state"], engines["operational_percent"]) == ("unknown", "unknown", 66.66)
+    assert [(day["state"], day["minutes"]) for day in engines["days"][86:88]] == [
+        ("outage", {"outage": 1}),
+        ("unknown", {"operational": 1, "unknown": 1439}),
+    ]
+    assert recording.is_due()
+    monkeypatch.undo()
+    long_ago = now - timedelta(days=91)
+    Announcement.objects.create(text="Old", published_at=long_ago, ends_at=long_ago)
+    recording.record_status()
+    assert min(KeptFigures.objects.get().figures["days"]) == str(now.date() - timedelta(days=3))
+    assert not Announcement.objects.exists()
+
+
+def test_it_is_served_from_memory_also_without_a_database(
+    fleet, alice, browser, monkeypatch, django_assert_num_queries
+):
+    def fail():
+        raise OperationalError
+
+    recording.record_status()
+    Announcement.objects.create(kind="outage", text="<b>", published_at=Now(), starts_at=Now())
+    client = browser(alice)
+    page, data, feed = (client.get(f"/status{suffix}").text for suffix in ("", ".json", ".atom"))
+    assert "There is an outage" in page
+    assert "&lt;b&gt;" in fromstring(feed).findtext("{*}entry/{*}summary")
+    for private in (alice.organization.name, alice.organization.pk, alice.user.email, fleet[0].pk):
+        assert str(private) not in page + data + feed
+    with django_assert_num_queries(4):  # the test's client changes its role and scope twice
+        assert gzip.decompress(client.get("/status", headers={"Accept-Encoding": "gzip"}).content).decode() == page
+    later = timezone.now() + measuring.MAX_AGE
+    monkeypatch.setattr(status_page, "load_status", fail)
+    monkeypatch.setattr(status_page, "monotonic", lambda: float("inf"))
+    monkeypatch.setattr(timezone, "now", lambda: later)
+    found = client.get("/status.json").json()
+    assert (found["state"], len(found["notices"])) == ("unknown", 1)
+
+
+def test_an_unreachable_region_drafts_one_notice_for_each_outage(fleet):
+    def drafts_after(**fields):
+        Region.objects.update(**fields)
+        recording.record_status()
+        return list(Announcement.objects.filter(is_draft=True).values_list("regions", flat=True))
+
+    assert drafts_after(unreachable_since=Now()) == []
+    assert drafts_after(unreachable_since=EARLIER) == drafts_after() == [["pretend"]]
+    assert report()["notices"] == []
+    Announcement.objects.all().delete()
+    assert drafts_after() == []
+    assert drafts_after(unreachable_since=EARLIER) == [["pretend"]]
+    assert drafts_after(unreachable_since=None) == []
+
+
+@pytest.mark.product
+def test_the_static_copy_has_all_that_its_page_refers_to(fleet, settings, tmp_path, caplog):
+    recording.record_status()
+    copy = StatusCopier()
+    with served_store(tmp_path) as store:
+        for secret_key in ("wrong", store.secret_key):
+            settings.STATUS_STORE = asdict(store) | {"secret_key": secret_key}
+            copy()
+        client = Minio(
+            store.endpoint.removeprefix("http://"), store.access_key, secret_key, secure=False, region="local"
+        )
+        assert client.stat_object(store.bucket, "index.html").content_type.startswith("text/html")
+    assert caplog.text.count("check the settings FLOWPLANE_STATUS_S3_") == 1
+    folder = tmp_path / "store" / store.bucket
+    page = (folder / "index.html").read_text()
+    assert "All services are operational" in page
+    assert {(folder / name).is_file() for name in re.findall(r'(?:href|src)="(?!http)([^"?]+)', page)} == {True}
