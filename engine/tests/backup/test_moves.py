@@ -1,11 +1,13 @@
 """A sealed cluster stands still, and continues from its last backup elsewhere."""
 
+import json
 import socket
 from contextlib import ExitStack
 
 import pytest
 from tests.backup.moves import is_listening, launched, post, seal, unseal, wait_for_prefetch, wait_until_sealed
 from tests.backup.store import back_up, with_limit
+from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.client import Client, wait_until
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
@@ -13,7 +15,7 @@ from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
-from tests.view.settings import OPTIONS, change, finish_order, list_exported, read_past, read_settings
+from tests.view.settings import OPTIONS, change, finish_order, list_exported, raise_incident, read_past, read_settings
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
@@ -156,3 +158,55 @@ def test_a_cluster_moves_under_load_with_a_kill_at_each_step(tmp_path, prefix, m
         assert len({name for name, _ in list_exported(receiver)}) == 1
         events = stack.enter_context(ViewClient(target.nodes[1].port)).ask("events")
         assert ([it["id"] for it in events["items"]], events["view"].get("gaps", [])) == (["before"], [])
+
+
+@pytest.mark.chaos
+def test_unfinished_work_of_the_view_continues_through_two_moves(tmp_path, prefix, monkeypatch):
+    def move(source, number):
+        seal(source, number)
+        assert back_up(source, number) == "done"
+        source.kill()
+        options = *OPTIONS, *prefix.restoring(number, number), "--prefetch=1"
+        target = stack.enter_context(launched(tmp_path / str(number), *options, port=source.port))
+        wait_until_sealed(target, number)
+        unseal(target, number)
+        return target
+
+    def list_alerts():
+        messages = [it for it in list(receiver.requests) if it.path == "/alerts" and b"declined" in it.body]
+        return {(it.headers["webhook-id"], json.loads(it.body)["type"]) for it in messages}
+
+    monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
+    with receiver, NodeProcess(tmp_path / "first", *OPTIONS, *prefix.options) as node, ExitStack() as stack:
+        client = stack.enter_context(ViewClient(node.port, retries=True))
+        assert back_up(node, 1) == "done"
+        node.deploy()
+        node.deploy(process(start(), catch("nap", timer("PT3S")), service_task("rise"), end(), process_id="sleeper"))
+        change(client, "POST", "webhooks", url=receiver.url("/alerts"))
+        export = change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})["id"]
+        stuck = raise_incident(client, "declined")
+        opened = wait_until(list_alerts)
+        change(client, "PATCH", f"exports/{export}", is_paused=True)
+        erased, keys = finish_order(client), [node.create() for _ in range(400)]
+        repair = change(client, "POST", "repairs", action={"type": "cancel"}, instances=keys)["id"]
+        sleeper = node.create(process_id="sleeper")
+        seal(node, 2)
+        position = node.status()["position"]
+        node.stop()
+        node.start()
+        wait_until_sealed(node, 2)
+        assert node.status()["position"] == position
+
+        second = move(node, 2)
+        wait_until(lambda: client.ask(f"repairs/{repair}")["state"] != "running")
+        assert {it["state"] for it in client.ask(f"repairs/{repair}/instances", limit=1000)["items"]} == {"succeeded"}
+        assert [it.processInstanceKey for it in wait_until(lambda: second.take_jobs("rise"))] == [sleeper]
+        change(client, "POST", "erasures", instances=[erased])
+
+        third = move(second, 3)
+        change(client, "PATCH", f"exports/{export}", is_paused=False)
+        wait_until(lambda: f"{sleeper}-started" in [it for _, it in list_exported(receiver)])
+        sources, ids = zip(*list_exported(receiver), strict=True)
+        assert (len(set(sources)), {ids.count(f"{key}-started") for key in (stuck, *keys)}) == (1, {1})
+        wait_until(lambda: client.ask("erasures")["items"][0]["state"] == "clean")
+        assert (client.keys(state="completed"), list_alerts(), "ERROR" in third.errors) == ([], opened, False)
