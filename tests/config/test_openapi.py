@@ -19,8 +19,10 @@ from config.web.openapi import OPERATOR_API
 from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
+from tests.architecture.conftest import rolled_back
 from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice
+from tests.closing.steps import ACCOUNT, ORGANIZATION, close
 from tests.config.schemas import to_strict_schema
 from tests.conftest import RestClient
 from tests.factories import Person
@@ -116,7 +118,13 @@ def test_responses_match_their_schemas(
             continue
         if "/view/" in address:
             continue  # these need an engine: see tests/provisioning/api/test_view.py
-        response = client.get(address)
+        if address.endswith("/export"):
+            continue  # a ZIP file: see tests/closing
+        with rolled_back():
+            if address.endswith("/closure"):
+                close(client, ORGANIZATION, "Acorn")
+                close(client, ACCOUNT, alice.user.email)
+            response = client.get(address)
         assert response.status_code == 200, (address, response.content)
         schema = operations["get"]["responses"]["200"]["content"]["application/json"]["schema"]
         jsonschema.Draft202012Validator(to_strict_schema(schema | {"components": document["components"]})).validate(

@@ -51,5 +51,5 @@ def test_nothing_is_left_in_the_region_the_store_or_the_database(stack):
         assert search(database.cursor(), name, cluster_name, address) == set()
     assert stack.engines(cluster.id) == []
     assert [path for path in cluster.stored.rglob("*") if path.is_file()] == []
-    assert not any(cluster.folder.nodes())
+    assert not cluster.folder.path.exists()
     assert customer.request("GET", "/me").status_code == 401

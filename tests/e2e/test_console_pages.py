@@ -156,8 +156,10 @@ def test_overview_and_menus_during_an_operation(ada, checker, cluster_id):
         checker.check()
 
 
-def test_pages_of_a_closure(ada, checker, cluster_id):
+def test_pages_of_a_closure(ada, checker):
     page = ada.page
+    ada.open("/accounts/close")
+    checker.check()
     ada.open("/organization/close")
     with page.expect_download() as download:
         page.get_by_role("button", name="Export organization").click()
