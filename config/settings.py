@@ -300,19 +300,26 @@ EDGE_CHECK = env.flag("EDGE_CHECK", "off")
 # The rate limit of one process for a region's API server. A burst may be twice as large.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)
 # The optional S3 store for engine backups.
+_store_key = ("BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY")
+_has_identity = env.flag("BACKUP_S3_IDENTITY", "off") and not env.all_or_none(*_store_key)
 _store = env.all_or_none(
-    "BACKUP_S3_ENDPOINT", "BACKUP_S3_REGION", "BACKUP_S3_BUCKET", "BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY"
+    "BACKUP_S3_ENDPOINT", "BACKUP_S3_REGION", "BACKUP_S3_BUCKET", *(() if _has_identity else _store_key)
 )
+_sts = {
+    "role_arn": env.text("BACKUP_S3_ROLE_ARN", ""),
+    "sts_endpoint": env.optional_web_address("BACKUP_S3_STS_ENDPOINT") or "",
+}
 _is_path_style = env.flag("BACKUP_S3_PATH_STYLE", "on")
 BACKUP_STORE: dict[str, Any] | None = _store and {
     "endpoint": env.web_address("BACKUP_S3_ENDPOINT"),
     "region": _store["BACKUP_S3_REGION"],
     "bucket": _store["BACKUP_S3_BUCKET"],
-    "access_key": _store["BACKUP_S3_ACCESS_KEY"],
-    "secret_key": _store["BACKUP_S3_SECRET_KEY"],
+    "access_key": _store.get("BACKUP_S3_ACCESS_KEY", ""),
+    "secret_key": _store.get("BACKUP_S3_SECRET_KEY", ""),
     "path_style": _is_path_style,
+    **_sts,
 }
-REGION_STORES, SECOND_SITES = read_region_stores(env.text("REGION_STORES", ""), BACKUP_STORE)
+REGION_STORES, SECOND_SITES, PREVIOUS_STORES = read_region_stores(env.text("REGION_STORES", ""), BACKUP_STORE)
 FREE_ORGANIZATIONS = env.number("FREE_ORGANIZATIONS", 3)
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 CLOSING_WINDOW_SECONDS = env.number("CLOSING_WINDOW_SECONDS", 604_800)

@@ -87,7 +87,7 @@ def store_of(region_slug: str) -> BackupStore | None:
 
 def shared_store() -> BackupStore | None:
     """Return the store of the regions that have none of their own."""
-    return _build_store(settings.BACKUP_STORE)
+    return _build_store(settings.BACKUP_STORE, is_shared=True)
 
 
 def second_site_of(region_slug: str) -> BackupStore | None:
@@ -95,8 +95,20 @@ def second_site_of(region_slug: str) -> BackupStore | None:
     return _build_store(settings.SECOND_SITES.get(region_slug))
 
 
-def _build_store(values: Mapping[str, Any] | None) -> BackupStore | None:
-    return BackupStore(**values, master_keys=settings.MASTER_KEYS) if values else None
+def previous_store_of(region_slug: str) -> BackupStore | None:
+    """Return the store that a region had before its own, which may still have its clusters' folders."""
+    own, previous = store_of(region_slug), _build_store(settings.PREVIOUS_STORES.get(region_slug)) or shared_store()
+    return previous if own and previous and previous.location != own.location else None
+
+
+def all_stores() -> dict[str, BackupStore]:
+    """Return every store that the settings name, by location."""
+    named = (*settings.PREVIOUS_STORES.values(), *settings.SECOND_SITES.values(), *settings.REGION_STORES.values())
+    return {store.location: store for store in (shared_store(), *map(_build_store, named)) if store}
+
+
+def _build_store(values: Mapping[str, Any] | None, *, is_shared: bool = False) -> BackupStore | None:
+    return BackupStore(**values, master_keys=settings.MASTER_KEYS, is_shared=is_shared) if values else None
 
 
 # Backend factories, by `Region.backend`.

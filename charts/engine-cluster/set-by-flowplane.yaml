@@ -2,6 +2,9 @@
 # Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
 archiveIntervalSeconds: null
 backupStore.basePath: ""
+backupStore.credentials: ""
+backupStore.identity: false
+backupStore.profile: ""
 cluster: {}
 clusterSecret.existingSecret: ""
 clusterSecret.value: ""

@@ -120,6 +120,11 @@ backupStore:
   secretKeys: {accessKey: access-key, secretKey: secret-key}
   accessKey: ""
   secretKey: ""
+  # From release 1.7, instead of those and with sealingKeys: an AWS credentials file, which can change without a restart,
+  # and its profile. Or `identity`, if the platform gives the pod one through serviceAccount.annotations or extraEnv.
+  credentials: ""
+  profile: ""
+  identity: false
   network:
     # The store's addresses and port. Apart from DNS and webhooks, this is the only egress allowed by default.
     cidr: ""

@@ -155,6 +155,15 @@ backupStore:
   # A Secret with the same entries for web, which needs fewer rights (docs/admin/connections.md). Defaults to existingSecret.
   webSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
+  # Use the pods' cloud identity instead of those Secrets.
+  identity: false
+  # The role and the token service for engines' scoped keys, if the store needs them.
+  roleArn: ""
+  stsEndpoint: ""
+  # A Secret whose entry stores.yaml has the regions' own stores and second sites. It works without `enabled` too.
+  regionsSecret: ""
+  # The same for web. Defaults to regionsSecret.
+  webRegionsSecret: ""
 
 web:
   replicas: 2

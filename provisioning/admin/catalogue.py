@@ -26,6 +26,7 @@ from provisioning.domain.enums import RegionState, label_of
 from provisioning.domain.placement import KUBERNETES_CAP, format_minute
 from provisioning.domain.releases import CURRENT_RELEASE
 from provisioning.models import Channel, Cluster, Region, Release, Size
+from provisioning.monitoring.stores import describe_store
 from provisioning.monitoring.survey import load_survey
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
@@ -153,6 +154,7 @@ class RegionAdmin(CatalogueAdmin):
         """Add an existing region's capacity."""
         if region := context["original"]:
             add_rooms([region], load_survey())
+            context["store"] = describe_store(region)
         return super().render_change_form(request, context, *args, **kwargs)
 
     @admin.display(description="allotted memory")

@@ -11,6 +11,7 @@ from uuid import UUID
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.store_access import StoreAccess
 from provisioning.domain.former import FormerEngines
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
@@ -46,6 +47,10 @@ class ClusterBackend(Protocol):
     @property
     def former(self) -> FormerEngines:
         """The region's former engines."""
+
+    @property
+    def store_access(self) -> StoreAccess:
+        """The engines' keys for the region's store."""
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         """Return a cluster's observed state with its age. Fresh data from the watch process may be used.

@@ -33,6 +33,7 @@ class Feature(Enum):
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
+    STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
 
 
@@ -85,6 +86,7 @@ TABLE = (
             Feature.SEALED_SETTINGS,
             Feature.KEPT_HISTORY,
             Feature.ERASURES,
+            Feature.STORE_KEY_FILE,
             Feature.GROWTH,
         ),
     ),

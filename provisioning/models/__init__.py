@@ -18,6 +18,7 @@ from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenanc
 from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
+from provisioning.models.stores import StoredFolder
 
 __all__ = [
     "BACKEND_NAMES",
@@ -46,4 +47,5 @@ __all__ = [
     "Size",
     "SleepCalendar",
     "SleepState",
+    "StoredFolder",
 ]

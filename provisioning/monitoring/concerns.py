@@ -45,7 +45,7 @@ from provisioning.models import (
     Region,
     Release,
 )
-from provisioning.monitoring import capacity, installation
+from provisioning.monitoring import capacity, installation, stores
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 
@@ -187,6 +187,8 @@ CONCERNS = {
     "cleanup": Concern(
         "Store cleanup failing", Cluster, lambda rows: rows.exclude(cleanup_error=""), lambda row: row.cleanup_error
     ),
+    "second_site": Concern("Second site behind", Cluster, stores.select_lagging, lambda row: row.store_problem),
+    "store": Concern("Store keys or copies failing", Cluster, stores.select_failing, lambda row: row.store_problem),
     "overdue": Concern(
         "Waiting for a worker",
         Cluster,

@@ -29,6 +29,7 @@ from provisioning.planner import (
     DiscardPrevious,
     RemoveCluster,
     RepairDrift,
+    RestoreData,
     StartEngine,
     StopEngine,
     Wait,
@@ -36,6 +37,7 @@ from provisioning.planner import (
 from provisioning.reconciler import delays, metering, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.services.resizes import begin_growth
+from provisioning.services.store_imports import provide_backup
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
 logger = logging.getLogger(__package__)
@@ -120,7 +122,7 @@ def _check_and_act(
 ) -> ReconcileResult:
     policy.enforce(policy.action_refusal(action, inputs.with_observed(observed)))
     former.check_stopped(inputs.row, backend, action)
-    if waits_for := _reserve_for_restart(action, backend, inputs):
+    if waits_for := _provide_backup(action, backend, inputs) or _reserve_for_restart(action, backend, inputs):
         return ReconcileResult(observed, action, waits_for=waits_for, due_in_seconds=delays.WAITING_SECONDS)
     if isinstance(action, DiscardPrevious):
         services.commit_rollout(inputs.row)
@@ -138,6 +140,10 @@ def _check_and_act(
         due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
         extra_fields=former.fields_after(inputs, backend, action, action_result),
     )
+
+
+def _provide_backup(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:
+    return provide_backup(inputs.row, inputs.desired, backend) if isinstance(action, RestoreData | StartEngine) else ""
 
 
 def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:

@@ -21,6 +21,7 @@ from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
+from provisioning.backends.engine.store import StoreClient
 from provisioning.domain.enums import OrphanKind
 from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
@@ -172,7 +173,11 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
         # The engine goes first, because it may still be writing its archive.
         if not backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
             return False
-        return not has_unknown_backups or StoreFolder(backend.bucket(), orphan.cluster_id).delete_all()
+        if not has_unknown_backups:
+            return True
+        # The second site goes first, because no inventory would find what is left there.
+        sites = [StoreClient(site)] if (site := executor.second_site_of(orphan.region_id)) else []
+        return all(StoreFolder(bucket, orphan.cluster_id).delete_all() for bucket in (*sites, backend.bucket()))
 
     is_gone, error_message = _try_remove(orphan.region, remove, skipped)
     if error_message:

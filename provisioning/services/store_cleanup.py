@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from django.db import transaction
@@ -17,7 +17,7 @@ from django.db.models.functions import Now
 
 from provisioning.backends.engine.cleanup import CleanupPlan
 from provisioning.backends.engine.expiry import RETENTION_MARGIN, ExpiryRules
-from provisioning.backends.engine.manifests import EPOCH
+from provisioning.backends.engine.manifests import EPOCH, parse_point
 from provisioning.conditions import from_json
 from provisioning.domain.enums import (
     OPEN_STATES,
@@ -30,7 +30,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.releases import Feature, supports
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Orphan
-from provisioning.services import deletion_reports, orphans, stale_database, store_usage
+from provisioning.services import deletion_reports, orphans, stale_database, store_folders, store_usage
 from tenants.db_time import database_now
 
 CLAIM_TTL = timedelta(minutes=10)
@@ -92,7 +92,8 @@ def has_due() -> bool:
 @transaction.atomic
 def claim_due(*, excluded_regions: Collection[str] = ()) -> Cluster | None:
     """Claim the cluster whose cleanup is most overdue, for `CLAIM_TTL`. Safe to call from several clock processes."""
-    rows = _due(excluded_regions).select_for_update(of=("self",), no_key=True, skip_locked=True)
+    rows = _due(excluded_regions).exclude(store_folders.is_changing_store())
+    rows = rows.select_for_update(of=("self",), no_key=True, skip_locked=True)
     row = rows.select_related("region").order_by("cleanup_due_at").first()
     if row is not None:
         row.cleanup_due_at = database_now() + CLAIM_TTL
@@ -128,6 +129,8 @@ def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
         points_from=points_from,
         is_archiving=has_engine and (bool(row.archive_days) or is_switching_off or is_gone),
         is_backing_up=has_engine and is_backing_up,
+        is_restoring=not is_gone and row.data_source_id is not None and not row.requires_data,
+        is_final=not has_engine,
         kept=frozenset(number for number, state, _, _ in backups if state != BackupState.REMOVED),
         removed=frozenset(number for number, state, _, _ in backups if state == BackupState.REMOVED),
         pinned_numbers=PINNED_NUMBERS,
@@ -176,6 +179,10 @@ def is_still_valid(inputs: CleanupInput) -> bool:
 def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
     """Schedule the next cleanup, if anything is left to expire, and update a deleted cluster's report."""
     row, plan = inputs.row, result.plan
+    others = store_folders.record_cleanup(row)
+    # The first store may have lost what the second site still has.
+    if any(inputs.rules.keeps_point(point) for other in others if (point := parse_point(other.last_point))):
+        plan = replace(plan, has_points=True)
     has_archive = bool(row.archive_days)
     if inputs.is_final and has_archive and not plan.has_points:
         has_archive = False
@@ -183,7 +190,7 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
     is_unfinished = row.deleted_at is not None and not inputs.is_final
     if plan.has_more:
         delay = CONTINUE_AFTER
-    elif inputs.is_waiting and not has_archive and (plan.has_points or plan.has_recent):
+    elif (inputs.is_waiting and not has_archive and (plan.has_points or plan.has_recent)) or plan.has_imports:
         delay = WAIT_INTERVAL
     elif has_archive or is_unfinished or plan.has_points or plan.has_recent or plan.error_message:
         delay = _about(INTERVAL)
@@ -200,8 +207,8 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
         row,
         has_archive=plan.has_points or (has_unused_segments and not result.is_empty),
         archive_kept_until=deletion_reports.archive_expires_at(row, last_at) if last_at else None,
-        is_store_empty=result.is_empty,
-        error_message=_removal_error(row) or plan.error_message,
+        is_store_empty=result.is_empty and not others,
+        error_message=_removal_error(row) or plan.error_message or max((it.error for it in others), default=""),
     )
 
 

@@ -606,3 +606,16 @@ def test_the_values_in_the_installation_guide_are_accepted(helm: str) -> None:
     guide = (CHECKOUT / "docs/admin/install-kubernetes.md").read_text()
     values = yaml.safe_load(re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1])
     assert {"Deployment", "Ingress"} <= {obj["kind"] for obj in render(helm, values)}
+
+
+def test_regions_stores_and_a_cloud_identity_need_no_shared_key(helm: str) -> None:
+    store = {"enabled": True, "endpoint": "https://store.example", "bucket": "engines", "identity": True}
+    store |= {"regionsSecret": "stores", "webRegionsSecret": "fewer-rights"}
+    region = {"values": {"backupStore": {"network": {"cidr": "198.51.100.7/32"}}}}
+    objects = render(helm, external(backupStore=store, region=region, networkPolicy={"enabled": False}))
+
+    for component, secret in (("web", "fewer-rights"), ("clock", "stores")):
+        spec = pod(objects, component)
+        assert secrets(spec).keys() & {"flowplane-backup-store", "stores", "fewer-rights"} == {secret}
+        names = {entry["name"] for entry in spec["containers"][0]["env"]}
+        assert names >= {"FLOWPLANE_REGION_STORES_FILE", "FLOWPLANE_BACKUP_S3_IDENTITY"}

@@ -15,6 +15,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from billing.models import NumberSeries, Payer, Plan
 from common.errors import Permanent
 from embedded.setup import CHECKOUT
+from provisioning import executor
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
@@ -98,6 +99,8 @@ def break_rows(person):
     rows["operations"] = rows["upgrade_failed"] = other.operations.create(
         organization=person.organization, kind="upgrade", state="failed", spec_generation=1, finished_at=Now()
     )
+    other.folders.create(location=executor.shared_store().location, role="second_site", since=EARLIER, error="No.")
+    rows["second_site"] = rows["store"] = other
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}

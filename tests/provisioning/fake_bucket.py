@@ -26,6 +26,9 @@ class FakeBucket:
     on_request: Callable[[], None] | None = None
     requests: int = 0
 
+    def ensure_bucket(self) -> None:
+        self._request()
+
     def keys(self, prefix: str) -> Iterator[str]:
         self._request()
         for index, key in enumerate(sorted(key for key in self.objects if key.startswith(prefix))):

@@ -15,6 +15,7 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.store_access import StoreAccess
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
     BackupRef,
@@ -70,6 +71,26 @@ class FakeCluster:
     usage: dict[int, ObservedUsage] = field(default_factory=dict)
 
 
+class FakeStoreAccess(StoreAccess):
+    """Engines with a fixed key. Those in `outdated` were started with another store."""
+
+    def __init__(self) -> None:
+        super().__init__(None, has_fixed_key=True)
+        self.outdated: set[UUID] = set()
+
+    def require_usable(self, release: str) -> None:
+        pass
+
+    def uses_other_store(self, cluster_id: UUID) -> bool:
+        return cluster_id in self.outdated
+
+    def _read_file(self, cluster_id: UUID) -> None:
+        pass
+
+    def _write_file(self, cluster_id: UUID, content: str) -> None:
+        pass
+
+
 @dataclass
 class FakeRegion:
     """A backend whose engines are entries in a dictionary.
@@ -113,6 +134,7 @@ class FakeRegion:
     orphans: list[FoundCluster] = field(default_factory=list)
     former_engines: dict[UUID, FormerEngine] = field(default_factory=dict)
     store: FakeBucket = field(default_factory=FakeBucket)
+    store_access: FakeStoreAccess = field(default_factory=FakeStoreAccess, compare=False)
 
     @property
     def former(self) -> FakeFormerEngines:

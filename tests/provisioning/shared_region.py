@@ -27,7 +27,7 @@ from uuid import UUID
 
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
-from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.fake_region import FakeRegion, FakeStoreAccess
 
 FOLDER_VARIABLE = "SHARED_REGION_FOLDER"
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -53,6 +53,7 @@ class SharedRegion:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.store_access = FakeStoreAccess()
 
     @contextmanager
     def opened(self) -> Iterator[FakeRegion]:

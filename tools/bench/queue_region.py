@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
+from types import SimpleNamespace
 from typing import Any, cast
 from uuid import UUID
 
@@ -19,6 +20,7 @@ from config.celery import app
 from provisioning import executor
 from provisioning.backends.base import ClusterBackend, FoundCluster
 from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.key_scope import KeyScope
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState
 
@@ -86,6 +88,10 @@ class ConvergedBackend:
 
     def write_region_record(self, record: Mapping[str, Any]) -> None:
         pass
+
+    @property
+    def store_access(self) -> SimpleNamespace:
+        return SimpleNamespace(find_scope=KeyScope, renew_key=lambda _: 86_400)
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         pass

@@ -59,7 +59,12 @@
       name: {{ $sealing.existingSecret | default "sealing-keys" | quote }}
       key: {{ and $sealing.existingSecret $sealing.key | default "keys" | quote }}
 {{- end }}
-{{- if $store.enabled }}
+{{- if and $store.enabled $store.credentials }}
+- name: AWS_SHARED_CREDENTIALS_FILE
+  value: /backup-store/credentials
+- name: AWS_PROFILE
+  value: {{ $store.profile | default "default" | quote }}
+{{- else if and $store.enabled (not $store.identity) }}
 {{- $keys := and $store.existingSecret $store.secretKeys | default dict }}
 {{- range $name, $key := dict "ACCESS_KEY" ($keys.accessKey | default "access-key") "SECRET_KEY" ($keys.secretKey | default "secret-key") }}
 - name: FLOWPLANE_ENGINE_BACKUP_{{ $name }}

@@ -26,7 +26,14 @@
 {{- fail (printf "backupStore.%s: is required when backupStore.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
-{{- if not (or .Values.backupStore.existingSecret (and .Values.backupStore.accessKey .Values.backupStore.secretKey)) -}}
+{{- if or .Values.backupStore.credentials .Values.backupStore.identity -}}
+{{- if gt (len (compact (values (pick .Values.backupStore "credentials" "identity" "existingSecret" "accessKey")))) 1 -}}
+{{- fail "backupStore: set only one of credentials, identity, existingSecret and accessKey." -}}
+{{- end -}}
+{{- if regexMatch "^v?1\\.[0-6]\\.[0-9]" .Values.release.version -}}
+{{- fail "backupStore: credentials and identity need release 1.7.0 or later." -}}
+{{- end -}}
+{{- else if not (or .Values.backupStore.existingSecret (and .Values.backupStore.accessKey .Values.backupStore.secretKey)) -}}
 {{- fail "backupStore: set existingSecret, or accessKey and secretKey." -}}
 {{- end -}}
 {{- end -}}

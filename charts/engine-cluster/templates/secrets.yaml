@@ -12,7 +12,7 @@ data:
   tls.crt: {{ .Values.tls.certificate | b64enc }}
   tls.key: {{ .Values.tls.key | b64enc }}
 {{- end }}
-{{- if and .Values.backupStore.enabled (not .Values.backupStore.existingSecret) }}
+{{- if and .Values.backupStore.enabled (not .Values.backupStore.existingSecret) (not .Values.backupStore.identity) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -22,8 +22,12 @@ metadata:
   {{- include "engine-cluster.metadata" (dict "root" . "component" "backup-store") | nindent 2 }}
 type: Opaque
 data:
+  {{- with .Values.backupStore.credentials }}
+  credentials: {{ b64enc . | quote }}
+  {{- else }}
   access-key: {{ .Values.backupStore.accessKey | b64enc }}
   secret-key: {{ .Values.backupStore.secretKey | b64enc }}
+  {{- end }}
 {{- end }}
 {{- $secret := .Values.clusterSecret | default dict }}
 {{- if and (include "engine-cluster.isReplicated" .) (not $secret.existingSecret) }}

@@ -93,6 +93,11 @@ spec:
             - name: token-keys
               mountPath: /token-keys
               readOnly: true
+            {{- if and .Values.backupStore.enabled .Values.backupStore.credentials }}
+            - name: backup-store
+              mountPath: /backup-store
+              readOnly: true
+            {{- end }}
             {{- include "shared.extraVolumeMounts" . | indent 12 }}
       volumes:
         - name: tls
@@ -103,6 +108,12 @@ spec:
           configMap:
             name: {{ .Values.tokenKeys.existingConfigMap | default "token-keys" | quote }}
             defaultMode: 292 # 0444
+        {{- if and .Values.backupStore.enabled .Values.backupStore.credentials }}
+        - name: backup-store
+          secret:
+            secretName: backup-store
+            defaultMode: 288 # 0440
+        {{- end }}
         {{- include "shared.extraVolumes" . | indent 8 }}
   # Claim templates are immutable, so they get no commonLabels.
   volumeClaimTemplates:

@@ -187,6 +187,22 @@ groups:
           concern: certificate
           summary: The certificates of {{ $value }} clusters in {{ $labels.region }} are due, but are not being reissued.
           runbook: docs/runbook.md#certificates
+      - alert: FlowplaneSecondSiteBehind
+        expr: max without (instance, pod) (flowplane_concerns{concern="second_site"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: second_site
+          summary: The second site of {{ $labels.region }} lacks the latest data of {{ $value }} clusters.
+          runbook: docs/runbook.md#backup-store-and-region-errors
+      - alert: FlowplaneStoreUpkeepFailing
+        expr: max without (instance, pod) (flowplane_concerns{concern="store"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          concern: store
+          summary: Keys or copies of backups fail for {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#backup-store-and-region-errors
       - alert: FlowplaneStoreCleanupFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="cleanup"}) > 0
         for: 3h

@@ -99,8 +99,20 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_BACKUP_S3_REGION, value: {{ $values.backupStore.region | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_BUCKET, value: {{ $values.backupStore.bucket | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_PATH_STYLE, value: {{ ternary "on" "off" $values.backupStore.pathStyle | quote }}}
+  {{- range $name, $value := dict "ROLE_ARN" $values.backupStore.roleArn "STS_ENDPOINT" $values.backupStore.stsEndpoint }}
+  {{- if $value }}
+  - {name: FLOWPLANE_BACKUP_S3_{{ $name }}, value: {{ quote $value }}}
+  {{- end }}
+  {{- end }}
+  {{- if $values.backupStore.identity }}
+  - {name: FLOWPLANE_BACKUP_S3_IDENTITY, value: "on"}
+  {{- else }}
   - {name: FLOWPLANE_BACKUP_S3_ACCESS_KEY_FILE, value: {{ $folder }}/store-access-key}
   - {name: FLOWPLANE_BACKUP_S3_SECRET_KEY_FILE, value: {{ $folder }}/store-secret-key}
+  {{- end }}
+  {{- end }}
+  {{- if and $values.backupStore.regionsSecret (or $isReconciler (eq .component "web")) }}
+  - {name: FLOWPLANE_REGION_STORES_FILE, value: {{ $folder }}/stores.yaml}
   {{- end }}
   {{- if include "flowplane.usesStripe" . }}
   - {name: FLOWPLANE_STRIPE_SECRET_KEY_FILE, value: {{ $folder }}/stripe-secret-key}
@@ -198,7 +210,13 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
       {{- if $hasAuthorityKey }}
             - {key: {{ ($values.authority.secretKeys).key | default "tls.key" | quote }}, path: authority.key}
       {{- end }}
-      {{- if and $values.backupStore.enabled (or $isReconciler (eq .component "web")) }}
+      {{- if and $values.backupStore.regionsSecret (or $isReconciler (eq .component "web")) }}
+      - secret:
+          name: {{ and (not $isReconciler) $values.backupStore.webRegionsSecret | default $values.backupStore.regionsSecret | quote }}
+          items:
+            - {key: stores.yaml, path: stores.yaml}
+      {{- end }}
+      {{- if and $values.backupStore.enabled (not $values.backupStore.identity) (or $isReconciler (eq .component "web")) }}
       - secret:
           name: {{ and (not $isReconciler) $values.backupStore.webSecret | default $values.backupStore.existingSecret | quote }}
           items:

@@ -31,7 +31,7 @@
 {{- define "flowplane.refuseOwnSecrets" -}}
 {{- $v := .root.Values -}}
 {{- if and .part (has .field (list "caBundle" "secret" "secretRef" "secretKeyRef" "nodePublishSecretRef")) -}}
-{{- $own := compact (list $v.secrets.existingSecret $v.database.ownerSecret $v.database.appSecret $v.database.systemSecret $v.broker.existingSecret $v.authority.existingSecret (($v.signIn).oidc).existingSecret ($v.stripe).existingSecret $v.region.kubeconfigSecret) -}}
+{{- $own := compact (list $v.secrets.existingSecret $v.database.ownerSecret $v.database.appSecret $v.database.systemSecret $v.broker.existingSecret $v.authority.existingSecret (($v.signIn).oidc).existingSecret ($v.stripe).existingSecret $v.region.kubeconfigSecret $v.backupStore.regionsSecret $v.backupStore.webRegionsSecret) -}}
 {{- $name := .part.secretName | default .part.existingSecret | default .part.name -}}
 {{- $certificates := list "ca.crt" (($v.authority.secretKeys).certificate | default "tls.crt") -}}
 {{- range .part.items | default (list .part) -}}

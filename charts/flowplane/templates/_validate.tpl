@@ -90,7 +90,7 @@
 {{- if not $policy.kubernetesApi.peers -}}
 {{- fail "networkPolicy.kubernetesApi.peers: is required so that Flowplane can reach its regions. Use the addresses of the API servers themselves, not of the Service `kubernetes`." -}}
 {{- end -}}
-{{- if and .Values.backupStore.enabled (not $policy.backupStore.peers) -}}
+{{- if and (or .Values.backupStore.enabled .Values.backupStore.regionsSecret) (not $policy.backupStore.peers) -}}
 {{- fail "networkPolicy.backupStore.peers: is required so that Flowplane can manage backups." -}}
 {{- end -}}
 {{- end -}}

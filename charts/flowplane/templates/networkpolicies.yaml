@@ -116,7 +116,7 @@ spec:
 {{- end }}
 {{- end }}
 {{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
-{{- if .Values.backupStore.enabled }}
+{{- if or .Values.backupStore.enabled .Values.backupStore.regionsSecret }}
 {{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "web" "worker" "clock")) }}
 {{- end }}
 {{- if ((.Values.signIn).oidc).enabled }}

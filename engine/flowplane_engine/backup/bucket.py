@@ -13,6 +13,7 @@ from minio import Minio
 from minio.error import MinioException
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
+from flowplane_engine.backup.identity import StoreIdentity
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ class Bucket:
             address.netloc,
             access_key=store.access_key,
             secret_key=store.secret_key,
+            credentials=None if store.access_key else StoreIdentity(store),
             region=store.region,
             secure=is_secure,
             http_client=urllib3.PoolManager(
@@ -89,6 +91,10 @@ class Bucket:
         try:
             return self._client.get_object(self._name, key)
         except MinioException as error:
+            # A store may hide that an object is missing from a key that can list only its own folder.
+            folder, _, name = key.rpartition("/")
+            if "AccessDenied" in str(error) and name not in self.list_folder(f"{folder}/"):
+                return None
             # The library parses no error code from a text/xml response, but it quotes the response.
             if "NoSuchKey" not in str(error):
                 raise

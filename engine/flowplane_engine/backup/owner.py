@@ -3,27 +3,42 @@
 from __future__ import annotations
 
 import asyncio
+import configparser
 import hashlib
 import hmac
 import io
+import os
 import socket
 import time
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from http import HTTPStatus
 from http.client import HTTPException, HTTPResponse
 from types import SimpleNamespace
-from typing import Annotated, Final, cast
+from typing import TYPE_CHECKING, Annotated, Final, cast
 from urllib.parse import SplitResult, urlsplit
 
 import msgspec
 
+from flowplane_engine.backup.contents import TransferFailed
 from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
 from flowplane_engine.support.trust import make_client_context
 
+if TYPE_CHECKING:
+    from flowplane_engine.backup.identity import StoreIdentity
+
 _TIMEOUT_SECONDS: Final = 3.0
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
-_ERRORS: Final = (OSError, HTTPException, ValueError, OverflowError, RecursionError, msgspec.MsgspecError)
+_ERRORS: Final = (
+    OSError,
+    HTTPException,
+    ValueError,
+    OverflowError,
+    RecursionError,
+    msgspec.MsgspecError,
+    configparser.Error,
+    TransferFailed,
+)
 _find_context = cache(make_client_context)
 
 
@@ -37,6 +52,7 @@ class OwnerLookup:
     def __init__(self, store: StoreSettings | None, url: str) -> None:
         self._store = store
         self._url = url
+        self._identity: StoreIdentity | None = None
 
     async def find(self) -> int | None:
         """Return the number, 0 if the store has none, or None without a usable answer."""
@@ -50,10 +66,24 @@ class OwnerLookup:
         return None
 
     async def _ask_store(self, store: StoreSettings) -> int | None:
-        status, body = await _get(url := _locate(store), _sign(url, store))
+        status, body = await _get(url := _locate(store), _sign(url, store.region, *await self._find_key(store)))
         if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
             return 0
         return parse_owner(body) if status == HTTPStatus.OK else None
+
+    async def _find_key(self, store: StoreSettings) -> tuple[str, str, str]:
+        """Return the access key, its secret and its session token. Only a cloud identity needs the S3 library."""
+        if store.access_key:
+            return store.access_key, store.secret_key, ""
+        if path := os.environ.get("AWS_SHARED_CREDENTIALS_FILE"):
+            (file := configparser.ConfigParser()).read(path)
+            read = partial(file.get, os.environ.get("AWS_PROFILE") or "default")
+            return read("aws_access_key_id"), read("aws_secret_access_key"), read("aws_session_token", fallback="")
+        from flowplane_engine.backup.identity import StoreIdentity  # noqa: PLC0415
+
+        self._identity = self._identity or StoreIdentity(store)
+        key = await asyncio.to_thread(self._identity.retrieve)
+        return key.access_key, key.secret_key, key.session_token or ""
 
 
 def _locate(store: StoreSettings) -> SplitResult:
@@ -65,17 +95,18 @@ def _locate(store: StoreSettings) -> SplitResult:
     return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
 
 
-def _sign(url: SplitResult, store: StoreSettings) -> dict[str, str]:
+def _sign(url: SplitResult, region: str, access_key: str, secret_key: str, token: str) -> dict[str, str]:
     """Return the headers of a GET with AWS's signature version 4."""
     now, no_body = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256().hexdigest()
     headers = {"host": url.netloc, "x-amz-content-sha256": no_body, "x-amz-date": now}
-    names, scope = ";".join(headers), f"{now[:8]}/{store.region}/s3/aws4_request"
+    headers |= {"x-amz-security-token": token} if token else {}
+    names, scope = ";".join(headers), f"{now[:8]}/{region}/s3/aws4_request"
     request = "\n".join(["GET", url.path, "", *map(":".join, headers.items()), "", names, no_body])
     text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(request.encode()).hexdigest()])
-    signature = f"AWS4{store.secret_key}".encode()
+    signature = f"AWS4{secret_key}".encode()
     for part in (*scope.split("/"), text):
         signature = hmac.digest(signature, part.encode(), "sha256")
-    proof = f"Credential={store.access_key}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
+    proof = f"Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
     return headers | {"authorization": f"AWS4-HMAC-SHA256 {proof}"}
 
 

@@ -17,6 +17,7 @@ from flowplane_engine.backup.archive import Archive
 from flowplane_engine.backup.bucket import Bucket
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.backup.transfer import Append, Download, FindNewest, StoreErasures, Transfer
+from flowplane_engine.storage.backup_location import Keys
 
 _ERRORS: Final = (TransferFailed, MinioException, urllib3.exceptions.HTTPError, OSError, ValueError)
 _POLL_SECONDS: Final = 0.5
@@ -24,8 +25,11 @@ _POLL_SECONDS: Final = 0.5
 
 def _run(transfer: Transfer) -> None:
     task = transfer.task
-    prefix = task.source.prefix if isinstance(task, Download) else transfer.store.prefix
-    archive = Archive(Bucket(transfer.store), prefix, Path(transfer.folder), transfer.placement)
+    bucket, prefix = Bucket(transfer.store), transfer.store.prefix
+    if isinstance(task, Download) and task.source.prefix != prefix:
+        imported = Keys(prefix).imported(task.source.prefix)
+        prefix = imported if bucket.list_folder(Keys(imported).backup(task.source.number)) else task.source.prefix
+    archive = Archive(bucket, prefix, Path(transfer.folder), transfer.placement)
     match task:
         case FindNewest():
             archive.find_newest(reads_content=task.reads_content)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
 from flowplane_engine.core.partitioning import MAX_PARTITIONS
-from flowplane_engine.storage.backup_location import BACKUP_PREFIX, Source, StoreSettings
+from flowplane_engine.storage.backup_location import BACKUP_PREFIX, IDENTITY_VARIABLES, Source, StoreSettings
 from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
@@ -154,7 +154,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         "private networks for webhooks, exports and sources (none)",
         type=_parse_networks,
     )
-    keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
+    keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", f"the bucket in that store; {PREFIX}SEALING_KEYS seals the settings there")
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
@@ -267,9 +267,12 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
         "--backup-endpoint": args.backup_endpoint,
         "--backup-bucket": args.backup_bucket,
         "--backup-prefix": args.backup_prefix,
-        f"{PREFIX}BACKUP_ACCESS_KEY": access_key,
-        f"{PREFIX}BACKUP_SECRET_KEY": secret_key,
     }
+    if access_key or secret_key or not any(map(environment.get, IDENTITY_VARIABLES)):
+        needed |= {f"{PREFIX}BACKUP_ACCESS_KEY": access_key, f"{PREFIX}BACKUP_SECRET_KEY": secret_key}
+    else:
+        # A temporary key cannot seal the settings.
+        needed[f"{PREFIX}SEALING_KEYS"] = environment.get(f"{PREFIX}SEALING_KEYS", "").strip(", \n")
     if missing := [name for name, value in needed.items() if not value]:
         parser.error(f"backups also need {', '.join(missing)}")
     if args.backup_addressing not in {"path", "host"}:

@@ -8,6 +8,14 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 BACKUP_PREFIX: Final = re.compile(r"[\w-][\w.-]*(?:/[\w-][\w.-]*)*", re.ASCII)
+# Each gives a process an identity, in place of an access key. `backup.identity` uses the first one that is set.
+IDENTITY_VARIABLES: Final = (
+    "AWS_SHARED_CREDENTIALS_FILE",
+    "AWS_ACCESS_KEY_ID",
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+)
 _NAME: Final = re.compile(rf"({BACKUP_PREFIX.pattern})(?:/(\d{{1,18}})|@(.+))", re.ASCII)
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)
@@ -93,6 +101,10 @@ class Keys:
     def owner(self) -> str:
         """The number of the placement that may run, which the control plane writes."""
         return f"{self.prefix}/owner"
+
+    def imported(self, prefix: str) -> str:
+        """Return the prefix of a copy of another prefix's backups, for a node whose key reaches only its own."""
+        return f"{self.prefix}/imports/{prefix}"
 
     def backup(self, number: int) -> str:
         """Return a backup's folder."""

@@ -25,7 +25,7 @@ class Version:
 
 
 class Bucket(Protocol):
-    """Objects by key. Prefixes end with a slash. Every method raises `Temporary` if the store fails."""
+    """Objects by key. Every method raises `Temporary` if the store fails."""
 
     def keys(self, prefix: str) -> Iterator[str]:
         """Yield the keys of the readable objects under a prefix, in any order. One request per thousand."""

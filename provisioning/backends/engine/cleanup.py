@@ -40,6 +40,7 @@ class CleanupPlan:
         has_points: restore points remain.
         has_chains: the folder had segments before this cleanup.
         has_recent: something remains only because an engine or a request may still be working on it.
+        has_imports: another cluster's backup remains until it is restored.
         error_message: why no segment can be deleted, or "".
     """
 
@@ -48,6 +49,7 @@ class CleanupPlan:
     has_points: bool = False
     has_chains: bool = False
     has_recent: bool = False
+    has_imports: bool = False
     error_message: str = ""
 
 
@@ -79,6 +81,10 @@ class StoreFolder:
         # Every restore needs the erasures, so they go with the last backup or restore point.
         if "erasures" in top and not (folders or points or later_days or rules.is_archiving or rules.is_backing_up):
             expired += self._versions("erasures/")
+        if "imports" in top and not rules.is_restoring:
+            expired += self._versions("imports/")
+        if rules.is_final:
+            expired += self._versions("owner")
         gone = set(expired)
         remaining = expiry.chains_of([version for version in listing.points if version not in gone])
         frees_chains = bool(expiry.chains_of(listing.points) - remaining or expiry.expired_backups(listing, rules))
@@ -88,6 +94,7 @@ class StoreFolder:
             has_more=len(expired) >= MAX_EXPIRED or frees_chains,
             has_points=bool(remaining or later_days),
             has_chains=bool(chains),
+            has_imports="imports" in top and rules.is_restoring,
             has_recent=has_new_pin or any(rules.is_backing_up or rules.keeps_new_chain(name) for name in chains),
             error_message=error_message,
         )
@@ -119,7 +126,7 @@ class StoreFolder:
 
         def is_skipped(version: Version) -> bool:
             partition, _, rest = version.key.removeprefix(self._prefix).partition("/")
-            return _is_number(partition) and rest.partition("/")[0] in skipped
+            return partition in ("imports", "owner") or (_is_number(partition) and rest.partition("/")[0] in skipped)
 
         return sum(version.size_bytes for version in self._bucket.versions(self._prefix) if not is_skipped(version))
 

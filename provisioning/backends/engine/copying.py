@@ -2,7 +2,7 @@
 
 Erasures go first, then segments, and last what refers to them. So all that the target offers can be restored, wherever
 a copy is cut off. A call stops `seconds` after its first write, and the next one goes on from what the target has.
-The object CLUSTER/owner belongs to its store, and is never copied.
+The object CLUSTER/owner belongs to its store, and is never copied. Neither is CLUSTER/imports/.
 """
 
 from __future__ import annotations
@@ -11,10 +11,14 @@ import time
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from itertools import islice
 from uuid import UUID
 
+from provisioning.backends.engine.archive import day_of
 from provisioning.backends.engine.bucket import PART_BYTES, Bucket
 from provisioning.backends.engine.manifests import (
+    EPOCH,
     MAX_MANIFEST_BYTES,
     DamagedManifest,
     Manifest,
@@ -26,20 +30,21 @@ from provisioning.backends.engine.manifests import (
 from provisioning.domain.spec import BackupRef
 
 PARALLEL_COPIES = 4
+POINTS_PER_CALL = 100
 # As much as an engine reads.
 MAX_ERASURES_BYTES = 64 * 2**20
 ERASURES = "erasures/sealed"
 MANIFEST = "/manifest.json"
 
 
-def copy_backup(source: Bucket, target: Bucket, backup: BackupRef, *, seconds: float) -> bool:
-    """Copy one backup with all that it needs. Return True once the target has it.
+def copy_backup(source: Bucket, target: Bucket, backup: BackupRef, *, seconds: float, into: str = "") -> bool:
+    """Copy one backup with all that it needs, with `into` before its keys. Return True once the target has it.
 
     Raises:
         DamagedManifest: the source lacks the backup or a part of it.
         Temporary: a store has failed.
     """
-    copy = FolderCopy(source, target, backup.cluster_id, seconds)
+    copy = FolderCopy(source, target, backup.cluster_id, seconds, into)
     with suppress(CopyUnfinished):
         copy.copy_erasures()
         copy.copy_backup(backup.number)
@@ -67,17 +72,49 @@ class CopyUnfinished(Exception):
 class FolderCopy:
     """One call's work on a cluster's folder. The methods raise `CopyUnfinished`, and what `Bucket` raises."""
 
-    def __init__(self, source: Bucket, target: Bucket, cluster_id: UUID, seconds: float) -> None:
+    def __init__(self, source: Bucket, target: Bucket, cluster_id: UUID, seconds: float, into: str = "") -> None:
         self._source, self._target, self._prefix = source, target, f"{cluster_id}/"
-        self._seconds = seconds
+        self._seconds, self._into = seconds, into
         self._deadline: float | None = None
 
     def copy_erasures(self) -> None:
         """Copy the only object that an engine overwrites."""
         key = self._prefix + ERASURES
         content = self._source.read(key, max_bytes=MAX_ERASURES_BYTES)
-        if content is not None and content != self._target.read(key, max_bytes=MAX_ERASURES_BYTES):
-            self._target.write(key, content)
+        if content is not None and content != self._target.read(self._into + key, max_bytes=MAX_ERASURES_BYTES):
+            self._target.write(self._into + key, content)
+
+    def copy_later_erasures(self) -> None:
+        """Copy the erasures unless the target's are later, because the engine may already write there."""
+        source, target = (
+            max((it.modified_at or EPOCH for it in bucket.versions(f"{self._prefix}erasures/")), default=EPOCH)
+            for bucket in (self._source, self._target)
+        )
+        if source >= target:
+            self.copy_erasures()
+
+    def copy_points_after(self, last: str) -> str:
+        """Copy the restore points after the one with this key, and return the newest key.
+
+        Its cost does not grow with the archive. Without that point in the target, it copies only the newest one.
+        """
+        folder = f"{self._prefix}points/"
+        days = [] if last else self._source.folders(folder)
+        start = last or folder + max((day for day in days if day < day_of(datetime.now(UTC))), default="")
+        # A point from a wrong clock would hide all that follow.
+        latest = datetime.now(UTC) + timedelta(minutes=1)
+        found = islice(self._source.sizes(folder, after=start), POINTS_PER_CALL if last else None)
+        sizes = {key: size for key, size in found if (point := parse_point(key)) and point.taken_at <= latest}
+        if not sizes:
+            return last
+        known = _read_manifest(self._target, last) if last else None
+        sizes = sizes if known else dict([max(sizes.items())])
+        for chain in {point.chain for key in sizes if (point := parse_point(key))}:
+            first = known.segments - 1 if known and known.chain == chain else 0
+            self._copy(self._find_missing(f"archive/{chain}/", after=f"{first:06}"))
+        for key in sorted(sizes):
+            self._copy_object(key, sizes[key])
+        return max(sizes)
 
     def copy_backup(self, number: int) -> None:
         """Copy a backup's segments or own files, and then its manifest."""
@@ -93,7 +130,7 @@ class FolderCopy:
         """Copy all but the erasures."""
         top = self._source.folders(self._prefix)
         for name in top:
-            if name not in ("points", "archive", "erasures"):
+            if name not in ("points", "archive", "erasures", "imports"):
                 self.copy_backups(name)
         if "points" in top:
             present = set(self._target.folders(f"{self._prefix}points/"))
@@ -110,21 +147,16 @@ class FolderCopy:
         """Copy all backups. A damaged one is copied as it is, so that it does not hold up the others."""
         missing = self._find_missing(f"{partition}/")
         for folder in sorted({key.rpartition("/")[0] for key in missing}, reverse=True):
-            if folder + MANIFEST in missing and (manifest := self._read_manifest(folder + MANIFEST)):
+            if folder + MANIFEST in missing and (manifest := _read_manifest(self._source, folder + MANIFEST)):
                 self._copy_segments(manifest)
             self._copy_manifests_last({key: size for key, size in missing.items() if key.rpartition("/")[0] == folder})
-
-    def _read_manifest(self, key: str) -> Manifest | None:
-        with suppress(DamagedManifest):
-            return parse_manifest(self._source.read(key, max_bytes=MAX_MANIFEST_BYTES + 1) or b"", of="a backup")
-        return None
 
     def _copy_segments(self, manifest: Manifest) -> bool:
         """Copy the segments that a manifest needs. Return whether the source has them all."""
         folder = f"{self._prefix}archive/{manifest.chain}/"
         sizes = dict(self._source.sizes(folder))
         numbers = {key: found[1] for key in sizes if (found := parse_segment(key)) and found[1] < manifest.segments}
-        self._copy(dict({(key, sizes[key]) for key in numbers} - set(self._target.sizes(folder))))
+        self._copy(dict({(key, sizes[key]) for key in numbers} - self._list_target(folder)))
         return len(set(numbers.values())) == manifest.segments
 
     def _copy_chains(self, chains: Iterable[str]) -> None:
@@ -135,10 +167,15 @@ class FolderCopy:
         for is_manifest in (False, True):
             self._copy({key: size for key, size in sizes.items() if key.endswith(MANIFEST) == is_manifest})
 
-    def _find_missing(self, path: str) -> dict[str, int]:
+    def _find_missing(self, path: str, *, after: str = "") -> dict[str, int]:
         """An object of another size counts as missing: some stores keep the start of a broken upload."""
-        found = set(self._source.sizes(self._prefix + path))
-        return dict(found - set(self._target.sizes(self._prefix + path))) if found else {}
+        folder = self._prefix + path
+        found = set(self._source.sizes(folder, after=after and folder + after))
+        return dict(found - self._list_target(folder, after)) if found else {}
+
+    def _list_target(self, folder: str, after: str = "") -> set[tuple[str, int]]:
+        found = self._target.sizes(self._into + folder, after=after and self._into + folder + after)
+        return {(key.removeprefix(self._into), size) for key, size in found}
 
     def _copy(self, sizes: Mapping[str, int]) -> None:
         keys = sorted(sizes)
@@ -157,9 +194,15 @@ class FolderCopy:
             return part
 
         if size <= PART_BYTES:
-            self._target.write(key, read_part(0))
-        elif not self._target.write_parts(key, size, read_part, self._is_late):
+            self._target.write(self._into + key, read_part(0))
+        elif not self._target.write_parts(self._into + key, size, read_part, self._is_late):
             raise CopyUnfinished
 
     def _is_late(self) -> bool:
         return self._deadline is not None and time.monotonic() >= self._deadline
+
+
+def _read_manifest(bucket: Bucket, key: str) -> Manifest | None:
+    with suppress(DamagedManifest):
+        return parse_manifest(bucket.read(key, max_bytes=MAX_MANIFEST_BYTES + 1) or b"", of="a backup")
+    return None

@@ -30,6 +30,8 @@ class ExpiryRules:
         points_from: the time of the oldest restore point to keep, or None to keep none.
         is_archiving: an engine may be writing the archive, or will continue it when it is resumed.
         is_backing_up: an engine may be writing segments for a manifest that is not stored yet.
+        is_restoring: an engine may still read a backup that was imported from another cluster.
+        is_final: the cluster is gone, with every engine that its owner record could stop.
         kept: the numbers of the backups that are not removed.
         removed: the numbers of the removed backups. Any other number is unknown, and is kept.
         pinned_numbers: the numbers that pinned backups get. An unknown one is from a request that failed.
@@ -39,6 +41,8 @@ class ExpiryRules:
     points_from: datetime | None = None
     is_archiving: bool = False
     is_backing_up: bool = False
+    is_restoring: bool = False
+    is_final: bool = False
     kept: frozenset[int] = frozenset()
     removed: frozenset[int] = frozenset()
     pinned_numbers: Container[int] = ()

@@ -73,19 +73,26 @@ class BackupStore:
 
     Attributes:
         endpoint: address such as "https://s3.example:9000", without a path.
+        access_key: "" if each process uses its own `identity`.
         path_style: True if the bucket is named in the path instead of the host name.
         master_keys: what the keys for sealing settings in the store are derived from.
         labels: where a second site is, in the terms of regions' labels.
+        sts_endpoint, role_arn: where engines' keys come from. With a role, they never get this store's own key.
+        is_shared: it is the store of all regions that have none of their own.
     """
 
     endpoint: str
     region: str
     bucket: str
-    access_key: str = field(repr=False)
-    secret_key: str = field(repr=False)
+    access_key: str = field(default="", repr=False)
+    secret_key: str = field(default="", repr=False)
     path_style: bool = True
     master_keys: tuple[str, ...] = field(default=(), repr=False)
     labels: tuple[str, ...] = ()
+    session_token: str = field(default="", repr=False)
+    sts_endpoint: str = ""
+    role_arn: str = ""
+    is_shared: bool = True
 
     def __post_init__(self) -> None:
         # The setting accepts a path. S3 has no use for one, and an engine would refuse to start with it.
@@ -98,6 +105,16 @@ class BackupStore:
         address = urlsplit(self.endpoint)
         host = address.netloc.lower().removesuffix(":443" if address.scheme == "https" else ":80")
         return f"{host}/{self.bucket}"
+
+    @property
+    def is_amazon(self) -> bool:
+        """Whether it is Amazon S3, whose token service has another address."""
+        return (urlsplit(self.endpoint).hostname or "").endswith(".amazonaws.com")
+
+    @property
+    def token_service(self) -> str:
+        """The address of its STS."""
+        return self.sts_endpoint or (f"https://sts.{self.region}.amazonaws.com" if self.is_amazon else self.endpoint)
 
 
 class NoBackupStore(Permanent):
@@ -126,7 +143,7 @@ class StoreClient:
 
     def ensure_bucket(self) -> None:
         """Create the bucket if it is missing. Takes one request, or two the first time."""
-        with _translate_errors():
+        with translate_store_errors():
             if not self._client.bucket_exists(self._settings.bucket):
                 self._client.make_bucket(self._settings.bucket, location=self._settings.region)
 
@@ -175,7 +192,7 @@ class StoreClient:
 
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         """See `Bucket`."""
-        with _translate_errors():
+        with translate_store_errors():
             try:
                 response = self._client.get_object(self._settings.bucket, key, offset, offset and max_bytes)
             except Exception as error:
@@ -193,7 +210,7 @@ class StoreClient:
 
     def write(self, key: str, content: bytes, headers: dict[str, str] | None = None) -> None:
         """See `Bucket`."""
-        with _translate_errors():
+        with translate_store_errors():
             self._client._put_object(self._settings.bucket, key, content, {**_checksum_of(content), **(headers or {})})
 
     def write_parts(self, key: str, size: int, read_part: Callable[[int], bytes], is_late: Callable[[], bool]) -> bool:
@@ -201,7 +218,7 @@ class StoreClient:
         from minio.datatypes import Part
 
         client, bucket = self._client, self._settings.bucket
-        with _translate_errors():
+        with translate_store_errors():
             upload_id, tags = self._find_upload(key) or (client._create_multipart_upload(bucket, key, {}), {})
             for number, offset in enumerate(range(0, size, PART_BYTES), 1):
                 if number not in tags:
@@ -216,12 +233,12 @@ class StoreClient:
         """See `Bucket`. Delete markers go last: without its marker, a version that stays would be readable again."""
         if versions and self._versioning is _Versioning.UNKNOWN:
             self._require_unversioned(versions[-1].key)
-        self._delete([version for version in versions if not version.is_delete_marker])
-        self._delete([version for version in versions if version.is_delete_marker])
+        self.delete_as_given([version for version in versions if not version.is_delete_marker])
+        self.delete_as_given([version for version in versions if version.is_delete_marker])
 
     def abort_uploads(self, prefix: str, *, before: datetime | None = None) -> None:
         """See `Bucket`."""
-        with _translate_errors():
+        with translate_store_errors():
             while True:
                 try:
                     page = self._client._list_multipart_uploads(self._settings.bucket, prefix=prefix)
@@ -259,17 +276,18 @@ class StoreClient:
         try:
             self._client._abort_multipart_upload(self._settings.bucket, key, upload_id)
         except Exception as error:
-            if _is_denied(error):
+            if is_denied(error):
                 raise Permanent(MISSING_RIGHT.format("unfinished uploads", "s3:AbortMultipartUpload")) from error
             if _status_of(error) != "404":
                 raise
 
-    def _delete(self, versions: Sequence[Version]) -> None:
+    def delete_as_given(self, versions: Sequence[Version]) -> None:
+        """Send a deletion without regard to versioning. Raises as `delete`."""
         from minio.deleteobjects import DeleteObject
         from minio.error import S3Error
 
         batch = [DeleteObject(version.key, version.version_id) for version in versions]
-        with _translate_errors():
+        with translate_store_errors():
             try:
                 errors = [
                     (e.code, e.message, e.name) for e in self._client.remove_objects(self._settings.bucket, batch)
@@ -296,7 +314,7 @@ class StoreClient:
 
     def _describe_lock(self, version: Version) -> str:
         """Return how long Object Lock holds a version, or "" if it does not or the key may not know."""
-        with suppress(Temporary), _translate_errors():
+        with suppress(Temporary), translate_store_errors():
             found = self._client.stat_object(self._settings.bucket, version.key, version_id=version.version_id)
             headers = found.metadata or {}
             if headers.get("x-amz-object-lock-legal-hold") == "ON":
@@ -308,7 +326,7 @@ class StoreClient:
 
     def _require_unversioned(self, key: str) -> None:
         """Refuse to delete an object that has a version: that would hide it from this key, and keep its data."""
-        with _translate_errors():
+        with translate_store_errors():
             version_id = self._client.stat_object(self._settings.bucket, key).version_id
         if version_id not in (None, "", "null"):
             raise Permanent(MAY_NOT_LIST_VERSIONS)
@@ -325,7 +343,7 @@ class StoreClient:
         return self._known_versioning
 
     def _ask_versioning(self) -> _Versioning:
-        with _translate_errors():
+        with translate_store_errors():
             try:
                 # A suspended bucket still has its old versions.
                 status = self._client.get_bucket_versioning(self._settings.bucket).status
@@ -333,7 +351,7 @@ class StoreClient:
             except Exception as error:
                 if _status_of(error) in UNSUPPORTED_STATUSES:
                     return _Versioning.OFF
-                if not _is_denied(error):
+                if not is_denied(error):
                     raise
             # Listing versions also works without versioning, so the right to do that is enough.
             try:
@@ -341,7 +359,7 @@ class StoreClient:
             except Exception as error:
                 if _status_of(error) in UNSUPPORTED_STATUSES:
                     return _Versioning.OFF
-                if not _is_denied(error):
+                if not is_denied(error):
                     raise
                 return _Versioning.UNKNOWN
             return _Versioning.ON
@@ -350,21 +368,25 @@ class StoreClient:
     def _client(self) -> Minio:
         from minio import Minio
 
+        from provisioning.backends.engine.identity import shared_provider
+
         address = urlsplit(self._settings.endpoint)
         client = Minio(
             address.netloc,
             access_key=self._settings.access_key,
             secret_key=self._settings.secret_key,
+            session_token=self._settings.session_token or None,
+            credentials=None if self._settings.access_key else shared_provider(self._settings.token_service),
             region=self._settings.region,
             secure=address.scheme == "https",
-            http_client=urllib3.PoolManager(timeout=self._timeout, retries=False, maxsize=4),
+            http_client=urllib3.PoolManager(timeout=self._timeout, retries=False, maxsize=32),
         )
         if not self._settings.path_style:
             client.enable_virtual_style_endpoint()  # type: ignore[no-untyped-call]
         return client
 
     def _list(self, prefix: str, *, recursive: bool, with_versions: bool, after: str = "") -> Iterator[Object]:
-        with _translate_errors():
+        with translate_store_errors():
             try:
                 yield from self._client.list_objects(
                     self._settings.bucket,
@@ -374,13 +396,14 @@ class StoreClient:
                     start_after=after or None,
                 )
             except Exception as error:
-                if with_versions and _is_denied(error):
+                if with_versions and is_denied(error):
                     raise Permanent(MAY_NOT_LIST_VERSIONS, internal=repr(error)[:500]) from error
                 raise
 
 
 @contextmanager
-def _translate_errors() -> Iterator[None]:
+def translate_store_errors() -> Iterator[None]:
+    """Raise `Temporary` for any error of the S3 library."""
     from minio.error import MinioException
 
     try:
@@ -394,7 +417,7 @@ def _checksum_of(content: bytes) -> DictType:
     return {"Content-MD5": base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()}
 
 
-def _is_denied(error: Exception) -> bool:
+def is_denied(error: BaseException | None) -> bool:
     """Return whether a valid key lacks a right. A wrong key or signature has another code."""
     return getattr(error, "code", "") == "AccessDenied"
 

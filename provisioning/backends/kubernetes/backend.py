@@ -59,6 +59,7 @@ from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.preflight import check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
 from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.volumes import VolumeGrowth
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
@@ -83,6 +84,7 @@ class KubernetesBackend:
         self._api = Api(partial(connect, settings.kubeconfig), Throttle(settings.budget))
         self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
+        self.store_access = KubernetesStoreAccess(self._api, settings)
         self.former = FormerHook.KUBERNETES_ENGINES(self._api)
 
     @property
@@ -272,7 +274,7 @@ class KubernetesBackend:
             Temporary: the engine is not responding.
         """
         assert desired.backup is not None
-        require_store(self._settings.store)
+        self.store_access.require_usable(desired.release.version)
         self._node(self._acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -281,7 +283,7 @@ class KubernetesBackend:
         Each running node downloads the backup next to its current data. A pod whose download failed at startup is
         replaced.
         """
-        require_store(self._settings.store)
+        self.store_access.require_usable(desired.release.version)
         fenced = self._acquire(desired, fencing_token)
         workload = read_workload(self._api, desired.cluster_id)
         for node_id, pod in workload.running_pods.items():
@@ -390,6 +392,7 @@ class KubernetesBackend:
             Permanent: the cluster secret is lost. All other objects have been applied.
         """
         secrets = apply.ensure_secrets(self._api, fenced, desired, self._authority)
+        secrets = replace(secrets, store_key=self.store_access.prepare_apply(fenced, desired.release.version))
         is_replicated = desired.size.replication_factor > 1
         if is_replicated:
             secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self._api, fenced, workload))

@@ -25,6 +25,7 @@ from kubernetes.utils import parse_quantity
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.sealing import derive_sealing_keys
+from provisioning.backends.engine.store_access import NO_KEY, profile_of
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.chart_errors import explain_helm_error, refuse_reserved_values
 from provisioning.backends.kubernetes.kinds import (
@@ -58,6 +59,7 @@ PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\nplaceholder"
 KEYS = '{"keys": [], "of": "placeholder"}'
 ACCESS_KEY = "placeholder-access-key"
 STORE_SECRET = "placeholder-store-secret"  # noqa: S105
+KEY_FILE = "placeholder-file-of-credentials"
 SEALING_KEYS = "placeholder-for-sealing"
 SHARED_SECRET = "placeholder-secret-that-the-nodes-share"  # noqa: S105
 
@@ -69,6 +71,7 @@ class ClusterSecrets:
     pair: KeyPair
     jwks: str
     cluster_secret: str = field(default="", repr=False)
+    store_key: str = field(default="", repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +142,7 @@ class Charts:
             "digest": DIGEST,
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},
-            "backupStore": self._store_values(),
+            "backupStore": self._store_values(desired),
             # The chart refuses an archive without a store, and the engine must still start if the store was removed.
             "archiveIntervalSeconds": ARCHIVE_INTERVAL_SECONDS if desired.archives_log and self._settings.store else 0,
             "managedBy": MANAGER,
@@ -165,6 +168,9 @@ class Charts:
             fixed["fromSingleNode"] = True
         if derive_sealing_keys(desired, self._settings.store):
             fixed["sealingKeys"] = {"value": SEALING_KEYS}
+        # The region's values may still describe the shared store.
+        if self._settings.store and not self._settings.store.is_shared:
+            fixed["backupStore"] = {**self._store_values(desired), "existingSecret": ""}
         return _merge(values, _merge(self._settings.values, fixed))
 
     def _cpu_request(self, desired: DesiredCluster) -> int:
@@ -176,18 +182,20 @@ class Charts:
             limit_millis = 0
         return min(desired.size.cpu_millis, limit_millis or desired.size.cpu_millis)
 
-    def _store_values(self) -> dict[str, Any]:
+    def _store_values(self, desired: DesiredCluster) -> dict[str, Any]:
         store = self._settings.store
         if store is None:
             return {"enabled": False}
+        has_file = supports(desired.release.version, Feature.STORE_KEY_FILE) and not self._settings.has_fixed_store_key
         return {
             "enabled": True,
             "endpoint": store.endpoint,
             "region": store.region,
             "bucket": store.bucket,
             "pathStyle": store.path_style,
-            "accessKey": ACCESS_KEY,
-            "secretKey": STORE_SECRET,
+            "accessKey": "" if has_file else ACCESS_KEY,
+            "secretKey": "" if has_file else STORE_SECRET,
+            **({"credentials": KEY_FILE, "profile": profile_of(store)} if has_file else {}),
         }
 
     def _substitutions(self, desired: DesiredCluster, secrets: ClusterSecrets) -> dict[str, str]:
@@ -203,8 +211,9 @@ class Charts:
             KEYS: secrets.jwks,
             SHARED_SECRET: secrets.cluster_secret,
             SEALING_KEYS: derive_sealing_keys(desired, store),
-            ACCESS_KEY: store.access_key if store else "",
-            STORE_SECRET: store.secret_key if store else "",
+            ACCESS_KEY: (store.access_key if store else "") or NO_KEY,
+            STORE_SECRET: (store.secret_key if store else "") or NO_KEY,
+            KEY_FILE: secrets.store_key,
         }
 
     def _render_cached(self, inputs: RenderInput) -> tuple[Object, ...]:

@@ -50,6 +50,7 @@ from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.store_access import STORE_KEY, key_file_in
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 
@@ -156,7 +157,8 @@ class ClusterObserver:
         if keys is None or annotations_in(keys).get(KEYS_DIGEST) != system.digest_of(document):
             return "the token keys differ from the published ones"
         shared = cluster_secret_in(live.get((SECRET.name, CLUSTER_SECRET)))
-        rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared))
+        store_key = key_file_in(live.get((SECRET.name, STORE_KEY))) or "missing"
+        rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared, store_key))
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
         drift = first_difference((*copied, *map(apply.without_version, finalized)), live)

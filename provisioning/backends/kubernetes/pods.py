@@ -74,6 +74,11 @@ class Pod:
         return (self._setting("LOG_SERVERS") or "").count(",") + 1
 
     @property
+    def store(self) -> tuple[str | None, str | None]:
+        """The endpoint and bucket that it is started with."""
+        return self._setting("BACKUP_ENDPOINT"), self._setting("BACKUP_BUCKET")
+
+    @property
     def requests(self) -> Mapping[str, str]:
         """The resources that the engine's container requests."""
         container: Object = next((found for found in self._containers if found.get("name") == ENGINE), {})

@@ -86,6 +86,12 @@ class KubernetesSettings:
             raise ReleaseUnavailable(missing)
 
     @property
+    def has_fixed_store_key(self) -> bool:
+        """Whether the region's values give all engines one key. That counts only for the shared store."""
+        is_named = any(value_at(self.values, f"backupStore.{name}") for name in ("existingSecret", "accessKey"))
+        return is_named and (self.store is None or self.store.is_shared)
+
+    @property
     def edge(self) -> str:
         """How external clients reach engines: the chart's `edge.kind`."""
         return str(value_at(self.values, "edge.kind", "none"))

@@ -28,6 +28,7 @@ from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
+from provisioning.backends.local.store_access import LocalStoreAccess
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
 from provisioning.domain.former import FormerHook
@@ -49,6 +50,7 @@ class LocalBackend:
     def __init__(self, settings: LocalSettings) -> None:
         self._settings = settings
         self._region = RegionFolder(settings.region_home)
+        self.store_access = LocalStoreAccess(settings)
         self.former = FormerHook.LOCAL_ENGINES(self._region, self._require_region)
 
     @translate_os_errors()
@@ -184,6 +186,7 @@ class LocalBackend:
         """
         assert desired.backup is not None
         self._require_region()
+        self.store_access.require_usable(desired.release.version)
         StoreClient(require_store(self._settings.store), RECONCILE_TIMEOUT).ensure_bucket()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
@@ -197,7 +200,7 @@ class LocalBackend:
         fetch it first.
         """
         self._require_region()
-        require_store(self._settings.store)
+        self.store_access.require_usable(desired.release.version)
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             outdated = [

@@ -5,6 +5,7 @@ from __future__ import annotations
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.sealing import derive_sealing_keys
 from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.store_access import NO_KEY, profile_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret
@@ -58,7 +59,19 @@ def build_environment(
             values["ARCHIVE_INTERVAL"] = ARCHIVE_INTERVAL_SECONDS
     if keys := derive_sealing_keys(desired, settings.store):
         values["SEALING_KEYS"] = keys
-    return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}}
+    prefixed = {f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}
+    return {"LANG": "C.UTF-8", **prefixed, **_key_variables(desired, cluster, settings.store)}
+
+
+def _key_variables(desired: DesiredCluster, cluster: ClusterFolder, store: BackupStore | None) -> dict[str, str]:
+    if store is None:
+        return {}
+    if supports(desired.release.version, Feature.STORE_KEY_FILE):
+        return {"AWS_SHARED_CREDENTIALS_FILE": str(cluster.store_key), "AWS_PROFILE": profile_of(store)}
+    return {
+        "FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY": store.access_key or NO_KEY,
+        "FLOWPLANE_ENGINE_BACKUP_SECRET_KEY": store.secret_key or NO_KEY,
+    }
 
 
 def _replication_values(
@@ -83,6 +96,4 @@ def _store_values(desired: DesiredCluster, store: BackupStore) -> dict[str, obje
         "BACKUP_BUCKET": store.bucket,
         "BACKUP_ADDRESSING": "path" if store.path_style else "host",
         "BACKUP_PREFIX": desired.cluster_id,
-        "BACKUP_ACCESS_KEY": store.access_key,
-        "BACKUP_SECRET_KEY": store.secret_key,
     }

@@ -126,6 +126,10 @@ class ClusterFolder:
         return self.path / "secret.json"
 
     @property
+    def store_key(self) -> Path:
+        return self.path / "store-credentials"
+
+    @property
     def fence(self) -> Path:
         return self.locks / f"{self.cluster_id}.fence"
 

@@ -30,6 +30,7 @@ class EngineRecord:
     timeline: int
     restore_from: str
     is_single: bool = False
+    store: str = ""
 
     @classmethod
     def read(cls, node: NodeFolder) -> EngineRecord | None:
@@ -62,6 +63,7 @@ class EngineRecord:
                 int(record.get("data_epoch", 0)),
                 str(record.get("restore_from", "")),
                 is_single=record.get("replicas") == 1,
+                store=str(record.get("store", "")),
             )
         except (KeyError, TypeError, ValueError) as error:
             raise _damage_error(node, repr(error)) from error

@@ -27,6 +27,7 @@ from provisioning.backends.local.record import EngineRecord, find_running, has_c
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
+from provisioning.backends.local.store_access import LocalStoreAccess, read_key_file, write_key_file
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
 from provisioning.domain.operator_notes import with_note
@@ -63,6 +64,10 @@ class EngineStarter:
         self._refuse_lost_data(nodes)
         self._refuse_to_split()
         self._kill_lost_nodes(nodes)
+        # The store may be slow, so it is asked before the region's lock is taken.
+        access, store_key = LocalStoreAccess(self.settings), ""
+        if access.has_key_file(self.desired.release.version):
+            store_key = access.prepare_start(self.desired.cluster_id, read_key_file(self.cluster))
         # The nodes must be running before the next capacity check, or two engines could get the same resources.
         with exclusive_lock(self.region.capacity_lock):
             with ExitStack() as locks:
@@ -70,6 +75,8 @@ class EngineStarter:
                     locks.enter_context(_holding_lock(node))
                 ports = capacity.check_capacity(self.desired, self.cluster, nodes, self.region, self.settings)
                 self._prepare_files(nodes, ports)
+                if store_key:
+                    write_key_file(self.cluster, store_key)
             for node in nodes:
                 self._launch(node, ports)
 
@@ -190,6 +197,7 @@ class EngineStarter:
             "ports": ports.grpc,
             "memory_mib": self.desired.size.memory_mib,
             "replicas": self.desired.size.replication_factor,
+            "store": self.settings.store.location if self.settings.store else "",
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }

@@ -15,7 +15,7 @@ from django.db import close_old_connections, connection
 
 from billing.services import arrears, backup_storage, collection, invoice_mails, invoices, receivables, rollup
 from common import pulse
-from provisioning.monitoring import readings, revenue, survey
+from provisioning.monitoring import readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
 from provisioning.reconciler.periodic import (
     DuePoller,
@@ -32,6 +32,9 @@ from provisioning.services import (
     sleep,
     stale_database,
     store_cleanup,
+    store_keys,
+    store_sites,
+    store_upkeep,
     store_usage,
 )
 from provisioning.services.closing import progress as closing
@@ -50,6 +53,8 @@ KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
 STORE_CLEANUP_EVERY_SECONDS = 10.0
+STORES_EVERY_SECONDS = 10.0
+STORE_WORK_EVERY_SECONDS = 5.0
 SCHEDULES_EVERY_SECONDS = 30.0
 SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
@@ -93,6 +98,10 @@ class Command(BaseCommand):
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
+            (STORES_EVERY_SECONDS, BackgroundTask(stores.StoreWatch())),
+            (STORE_WORK_EVERY_SECONDS, BackgroundTask(store_keys.renew_due, is_due=store_keys.has_due)),
+            (STORE_WORK_EVERY_SECONDS, BackgroundTask(store_upkeep.work_due, is_due=store_upkeep.has_due)),
+            (TICK_SECONDS, BackgroundTask(store_sites.update_due, is_due=store_sites.has_due)),
             (ROLLUP_EVERY_SECONDS, BackgroundTask(rollup.roll_up_final_periods, is_due=_may_roll_up)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),

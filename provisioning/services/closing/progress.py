@@ -15,6 +15,7 @@ from billing.errors import ProviderUnavailable
 from billing.models import Payer
 from billing.providers import has_provider, load_provider
 from billing.services.settlement import find_unsettled
+from provisioning import executor
 from provisioning.domain.enums import BackupState
 from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import is_managed
@@ -130,7 +131,8 @@ def _find_remainder(organization: Organization) -> str:
     if clusters.live().exists():
         return "A region has not deleted all clusters yet."
     backups = Backup.objects.for_organization(organization.pk).exclude(state=BackupState.REMOVED)
-    if backups.exists() or clusters.exclude(cleanup_due_at=None).exists():
+    is_stored = Q(cleanup_due_at__isnull=False) | Q(folders__location__in=executor.all_stores())
+    if backups.exists() or clusters.filter(is_stored).exists():
         return "The backup store has not deleted everything yet."
     orphans = Orphan.objects.filter(Q(organization=organization) | Q(cluster_id__in=clusters.values("pk")))
     return "A region still has resources of a deleted cluster." if orphans.filter(ended_at=None).exists() else ""

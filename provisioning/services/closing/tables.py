@@ -46,6 +46,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.Credential", "credentials"),
     OwnedTable("tenants.CredentialSecret", "credential secrets", hidden=("digest",)),
     OwnedTable("tenants.Audience", ""),
+    OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
     OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),

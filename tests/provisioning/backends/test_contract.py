@@ -476,3 +476,14 @@ def test_a_release_that_never_starts_is_rolled_back(harness: Harness, cluster: D
 
     assert reconcile_fully(harness, cluster).node(0).release == CURRENT_RELEASE
     assert waiting(harness, cluster) == {1, 2}
+
+
+def test_a_key_is_renewed_without_drift_and_another_store_is_noticed(harness: Harness, shared: DesiredCluster) -> None:
+    access, store = harness.backend.store_access, harness.settings.store
+    assert store is not None
+    other = type(harness.backend)(replace(harness.settings, store=replace(store, bucket="another"))).store_access
+    assert [it.uses_other_store(shared.cluster_id) for it in (access, other)] == [False, True]
+    for renewing, keys in ((other, 2), (access, 1)):
+        renewing.renew_key(shared.cluster_id)
+        assert str(access._read_file(shared.cluster_id)).count(store.secret_key) == keys
+        assert not harness.backend.observe(shared).drift

@@ -91,7 +91,7 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
     )  # fmt: skip
     desired = replace(DESIRED, data=data, release=DesiredRelease(CURRENT_RELEASE))
     pair = KeyPair(b"-----BEGIN CERTIFICATE-----\nx\n", b"-----BEGIN PRIVATE KEY-----\ny\n")
-    secrets = ClusterSecrets(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
+    secrets = ClusterSecrets(pair, '{"keys": [{"kid": "\\"quoted\\""}]}', store_key="[store]\n")
     renderer, inputs = Charts(region), RenderInput(desired)
     substituted = renderer.render(inputs, secrets)
     values = renderer.values(inputs) | {
@@ -102,7 +102,7 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
         "tokenKeys": {"jwks": secrets.jwks},
         "sealingKeys": {"value": derive_sealing_keys(desired, store)},
     }
-    values["backupStore"] |= {"accessKey": store.access_key, "secretKey": store.secret_key}
+    values["backupStore"] |= {"credentials": secrets.store_key}
 
     plain = helm_template(helm, str(desired.cluster_id), values)
 

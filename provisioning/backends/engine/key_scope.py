@@ -1,0 +1,147 @@
+"""Ask a store for keys that reach one cluster's folder and cannot delete, and try whether it enforces that."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC
+from typing import TYPE_CHECKING
+from uuid import uuid4
+
+from common.errors import Permanent, Temporary
+from provisioning.backends.engine.bucket import Version
+from provisioning.backends.engine.store import (
+    RECONCILE_TIMEOUT,
+    BackupStore,
+    StoreClient,
+    is_denied,
+    translate_store_errors,
+)
+
+# minio is slow to load, so it is imported lazily.
+# ruff: noqa: PLC0415
+if TYPE_CHECKING:
+    from minio.credentials.credentials import Credentials
+
+# An engine archives without Flowplane until its key expires, so it gets the longest time that the store grants.
+LIFETIME_HOURS = (7 * 24, 12, 1)
+PROBE_SECONDS = 3600.0
+RETRY_SECONDS = 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class KeyScope:
+    """What a probe has found. `hours` is how long a scoped key lasts, or 0 with the `reason` why there is none."""
+
+    hours: int = 0
+    reason: str = ""
+
+
+_probes: dict[BackupStore, tuple[float, KeyScope | str]] = {}
+
+
+def find_scope(store: BackupStore) -> KeyScope:
+    """Return the result of a recent probe. Raises `Temporary` if the store fails, because that proves nothing."""
+    until, found = _probes.get(store, (0.0, ""))
+    if time.monotonic() >= until:
+        try:
+            found, seconds = _probe(store), PROBE_SECONDS
+        except Temporary as error:
+            found, seconds = error.message, RETRY_SECONDS
+        if isinstance(found, KeyScope) and store.role_arn and not found.hours:
+            found, seconds = f"The store’s role gives engines no key. {found.reason}", RETRY_SECONDS
+        _probes[store] = time.monotonic() + seconds, found
+    if isinstance(found, str):
+        raise Temporary(found)
+    return found
+
+
+def issue_key(store: BackupStore, folder: str, hours: int) -> tuple[BackupStore, float | None]:
+    """Return the store with a key for one folder, and when that expires. With 0 hours it is this process's key."""
+    from minio.credentials.credentials import Credentials
+
+    from provisioning.backends.engine import identity
+
+    with translate_store_errors():
+        own = Credentials(store.access_key, store.secret_key) if store.access_key else None
+        if not hours:
+            return _with_key(store, own or identity.find_provider(store.token_service).retrieve())
+        key = identity.request_key(
+            own,
+            sts_endpoint=store.token_service,
+            region=store.region,
+            role_arn=store.role_arn,
+            name=folder.replace("/", "-"),
+            policy=_policy_of(store, folder),
+            seconds=hours * 3600,
+        )
+    return _with_key(store, key)
+
+
+def _with_key(store: BackupStore, key: Credentials) -> tuple[BackupStore, float | None]:
+    keyed = replace(store, access_key=key.access_key, secret_key=key.secret_key, session_token=key.session_token or "")
+    return keyed, key.expiration.replace(tzinfo=UTC).timestamp() if key.expiration else None
+
+
+def _policy_of(store: BackupStore, folder: str) -> str:
+    bucket = f"arn:aws:s3:::{store.bucket}"
+    actions = ["s3:GetObject", "s3:PutObject", "s3:AbortMultipartUpload"]
+    in_folder = {"StringLike": {"s3:prefix": [f"{folder}/*"]}}
+    statements = [
+        {"Effect": "Allow", "Action": actions, "Resource": [f"{bucket}/{folder}/*"]},
+        {"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": [bucket], "Condition": in_folder},
+        # That object fences the engine.
+        {"Effect": "Deny", "Action": ["s3:PutObject"], "Resource": [f"{bucket}/{folder}/owner"]},
+    ]
+    return json.dumps({"Version": "2012-10-17", "Statement": statements}, separators=(",", ":"))
+
+
+def _probe(store: BackupStore) -> KeyScope:
+    from provisioning.backends.engine.identity import KeyRefused
+
+    if store.is_amazon and store.access_key and not store.role_arn:
+        return KeyScope(reason="Amazon S3 issues scoped keys only for a role, and the store’s settings name none.")
+    client, folder, reason = StoreClient(store, RECONCILE_TIMEOUT), f"probes/{uuid4().hex}", ""
+    # This also shows that a refusal below is not due to a wrong key.
+    client.ensure_bucket()
+    for hours in LIFETIME_HOURS:
+        try:
+            scoped, _ = issue_key(store, f"{folder}/own", hours)
+        except KeyRefused as error:
+            reason = error.message
+            continue
+        try:
+            flaw = _find_flaw(client, StoreClient(scoped, RECONCILE_TIMEOUT), folder)
+        finally:
+            with suppress(Temporary, Permanent):  # Object Lock may keep these few bytes
+                client.delete(list(client.versions(f"{folder}/")))
+        return KeyScope(reason=f"In a test, a scoped key {flaw}.") if flaw else KeyScope(hours)
+    return KeyScope(reason=reason)
+
+
+def _find_flaw(client: StoreClient, scoped: StoreClient, folder: str) -> str:
+    own, other = f"{folder}/own/object", f"{folder}/other/object"
+    client.write(other, b"probe")
+    attempts: list[tuple[str, bool, Callable[[], object]]] = [
+        ("could not write to its folder", True, lambda: scoped.write(own, b"probe")),
+        ("could not read its folder", True, lambda: scoped.read(own, max_bytes=8)),
+        ("could not list its folder", True, lambda: scoped.folders(f"{folder}/own/")),
+        ("could read another folder", False, lambda: scoped.read(other, max_bytes=8)),
+        ("could list other folders", False, lambda: scoped.folders(f"{folder}/")),
+        ("could write to another folder", False, lambda: scoped.write(other, b"probe")),
+        ("could delete", False, lambda: scoped.delete_as_given([Version(own)])),
+    ]
+    return next((flaw for flaw, expected, attempt in attempts if _is_allowed(attempt) != expected), "")
+
+
+def _is_allowed(attempt: Callable[[], object]) -> bool:
+    try:
+        attempt()
+    except (Temporary, Permanent) as error:
+        if isinstance(error, Temporary) and not is_denied(error.__cause__):
+            raise
+        return False
+    return True

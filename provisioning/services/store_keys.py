@@ -1,0 +1,62 @@
+"""Renew the engines' keys for their stores. That is no reconciliation, so a failing store delays no repair."""
+
+from __future__ import annotations
+
+import time
+from datetime import timedelta
+
+from django.db.models import F, QuerySet
+from django.db.models.functions import Now
+
+from provisioning import executor
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Release
+from provisioning.models.stores import FolderRole, StoredFolder
+from provisioning.services import store_folders
+from tenants.db_time import database_now
+
+BATCH = 50
+BATCH_SECONDS = 20.0
+CLAIM_TTL = timedelta(minutes=1)
+RETRY_AFTER = timedelta(seconds=15)
+
+
+def releases_with_key_file() -> list[str]:
+    """Return the releases whose engines can have a scoped key."""
+    return [it for it in Release.objects.values_list("pk", flat=True) if supports(it, Feature.STORE_KEY_FILE)]
+
+
+def _due() -> QuerySet[StoredFolder]:
+    """Paused clusters and regions in maintenance count too, because their engines go on archiving."""
+    return store_folders.unclaimed().filter(
+        role=FolderRole.HOME,
+        poll_at__lte=Now(),
+        cluster__region=F("region_slug"),
+        cluster__region__unreachable_since=None,
+        cluster__lifecycle=Lifecycle.RUNNING,
+        cluster__release__in=releases_with_key_file(),
+    )
+
+
+def has_due() -> bool:
+    """Return whether a key must be checked."""
+    return _due().exists()
+
+
+def request_renewal(region_slug: str) -> None:
+    """Have all keys of a region checked, because its store or that store's key has changed."""
+    StoredFolder.objects.filter(role=FolderRole.HOME, region_slug=region_slug).update(poll_at=Now())
+
+
+def renew_due() -> None:
+    """Renew the keys that are due."""
+    due = _due().filter(poll_at__lte=database_now()).order_by("poll_at")
+    while folders := store_folders.claim(due, BATCH, CLAIM_TTL):
+        now, deadline = database_now(), time.monotonic() + BATCH_SECONDS
+        for folder in (it for it in folders if time.monotonic() < deadline):
+            row, folder.poll_at = folder.cluster, now + RETRY_AFTER
+            with store_folders.noting_error(folder, "poll_error"):
+                access = executor.backend_of(row.region_id, row.region.backend).store_access
+                folder.poll_at = now + timedelta(seconds=access.renew_key(row.pk))
+        store_folders.release(folders, "poll_at", "poll_error")
