@@ -29,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
-.PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-samples
+.PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
@@ -160,7 +160,8 @@ chaos-k8s-simulated: setup-kubernetes ## Run the first part of chaos-k8s: faults
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
 chaos-k8s-engines: setup-kubernetes ## Run the second part of chaos-k8s: killed workers, with real engines
-	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
+	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py \
+		tests/provisioning/backends/test_kubernetes_waves.py $(ARGS)
 
 chaos-k8s-histories: setup-kubernetes setup-faults ## Run the third part of chaos-k8s: the engine's faults, in pods (SEED=1, KILLS=50)
 	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
@@ -181,7 +182,7 @@ chaos-engine: setup-faults setup-servers ## Check the engine under random faults
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
 chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
-	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases
+	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases chaos-waves
 
 chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
@@ -192,6 +193,9 @@ chaos-nodes: setup-development
 
 chaos-releases: setup-development ## Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)
+
+chaos-waves: setup-development ## Kill the clock process during fleet upgrades of simulated and real engines
+	$(PYTEST) -m chaos tests/e2e/test_fleet_upgrade.py tests/provisioning/waves/test_crashes.py $(ARGS)
 
 chaos-samples: setup-servers ## Install each client of the Connect page and run its sample (needs Java, Maven and Node.js)
 	$(PYTEST) -m chaos tests/e2e/test_samples.py $(ARGS)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
 
 # What operators can add, change and remove on the operator site, by its name in audit events.
@@ -140,6 +141,10 @@ SENTENCES: dict[str, str] = {
     "operator.cluster.released": "Resumed changes to a paused cluster",
     "operator.cluster.logs_read": "Read the figures and logs of a cluster’s nodes",
     "operator.cluster.woken": "Queued a cluster for reconciliation",
+    "operator.fleetupgrade.completed": "Completed a fleet upgrade",
+    "operator.fleetupgrade.started": "Started a fleet upgrade",
+    "operator.fleetupgrade.stopped": "Stopped a fleet upgrade after a failure",
+    **{control.audit_action: control.sentence for control in CONTROLS},
     "operator.installation.acknowledged": "Acknowledged a stale database",
     "operator.invoice.credited": "Issued a credit note",
     "operator.invoice.redrafted": "Computed a draft invoice again",

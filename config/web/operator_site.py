@@ -65,7 +65,7 @@ class OperatorSite(AdminSite):
         """Show the releases in use, and the changes between them."""
         from provisioning.admin import fleet  # noqa: PLC0415 - as above
 
-        return TemplateResponse(request, "admin/upgrades.html", self.each_context(request) | fleet.upgrades())
+        return TemplateResponse(request, "admin/upgrades.html", self.each_context(request) | fleet.upgrades(request))
 
     def revenue(self, request: HttpRequest) -> TemplateResponse:
         """Show a month's revenue, usage and margin by region."""

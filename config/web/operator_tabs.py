@@ -30,7 +30,13 @@ TABS = {
         "provisioning.Announcement",
     ),
     "Regions": ("provisioning.Region",),
-    "Upgrades": ("upgrades", "provisioning.Release", "provisioning.Channel"),
+    "Upgrades": (
+        "upgrades",
+        "provisioning.FleetUpgrade",
+        "provisioning.WaveMember",
+        "provisioning.Release",
+        "provisioning.Channel",
+    ),
     "Billing": (
         "revenue",
         "billing.Invoice",

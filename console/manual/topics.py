@@ -29,6 +29,7 @@ TOPICS = {
     "docs/run/comparison.md": ("view_monitor_comparison", "view_monitor_model"),
     "docs/run/console.md": ("clusters", "find", "notifications"),
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
+    "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/view.md": ("view_",),

@@ -16,6 +16,7 @@ from provisioning.domain.enums import BackupState
 from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
+from provisioning.selectors.maintenance import list_announced
 from provisioning.selectors.service_notices import current_notices
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -72,6 +73,13 @@ def _failed_backups(actor: Actor) -> Iterator[Notification]:
         )
 
 
+def _pending_maintenance(actor: Actor) -> Iterator[Notification]:
+    for row in list_announced(actor):
+        url = reverse("console:cluster_maintenance", args=[row.cluster_id])
+        key, title = f"maintenance/{row.pk}/{row.is_reminded}", f"{row.cluster.name}: maintenance is planned"
+        yield Notification(key, title, "", url, f"{row}.")
+
+
 def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
     for row, expires_at in expiring_credentials(actor, ahead=EXPIRY_WARNING, behind=SHOWN_FOR):
         key, name = f"credential/{row.pk}/{expires_at}", f"The credential “{row.name}”"
@@ -93,6 +101,7 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_failed_operations, Permission.CLUSTERS_READ),
     (_completed_operations, Permission.CLUSTERS_READ),
     (_failed_backups, Permission.CLUSTERS_READ),
+    (_pending_maintenance, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),
     (billing.arrears, Permission.ORGANIZATION_READ),
     (billing.fired_thresholds, Permission.BILLING_READ),

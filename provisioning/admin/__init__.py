@@ -14,6 +14,7 @@ from provisioning.admin import (
     plans,
     price_books,
     revenue,
+    waves,
 )
 
 concerns.add_filters()
@@ -29,4 +30,5 @@ __all__ = [
     "plans",
     "price_books",
     "revenue",
+    "waves",
 ]

@@ -31,6 +31,7 @@ from provisioning.monitoring.survey import load_survey
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
 from provisioning.services.losses import NOT_COPIED
+from provisioning.services.release_checks import request_checks
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import yes_or_no
 from tenants.admin.impact import Impact
@@ -113,7 +114,7 @@ class RegionAdmin(CatalogueAdmin):
         """Add the computed status fields for an existing region."""
         return (
             *super().get_readonly_fields(request, obj),
-            *(("state", "utilization", "last_response", "installed_releases") if obj else ()),
+            *(("state", "utilization", "last_response", "installed_releases", "unverified_releases") if obj else ()),
         )
 
     def is_in_use(self, row: Any) -> bool:
@@ -130,11 +131,13 @@ class RegionAdmin(CatalogueAdmin):
         ]
 
     def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
-        """Apply the default cluster limit to a new Kubernetes region that has none."""
+        """Give a new Kubernetes region the default cluster limit if it has none, and have its images verified."""
         assert isinstance(obj, Region)
         if not change and obj.backend == "kubernetes" and obj.max_clusters is None:
             obj.max_clusters = KUBERNETES_CAP
         super().save_model(request, obj, form, change)
+        if not change:
+            request_checks(Region.objects.filter(pk=obj.pk), Release.objects.all())
 
     def change_view(
         self, request: HttpRequest, object_id: str, form_url: str = "", extra_context: dict[str, Any] | None = None
@@ -259,9 +262,15 @@ class ReleaseAdmin(CatalogueAdmin):
     """Engine releases."""
 
     form = ReleaseForm
-    list_display = ("version", "upgrades_from", "rolls_from", "downgrades_to", "available")
+    list_display = ("version", "upgrades_from", "rolls_from", "downgrades_to", "supported_until", "available")
     list_filter = ("is_offered",)
     available = yes_or_no("is_offered", "available")
+
+    def save_model(self, request: HttpRequest, obj: Any, form: ModelForm[Any], change: bool) -> None:
+        """Have the regions verify a release that becomes available."""
+        super().save_model(request, obj, form, change)
+        if not change or "is_offered" in form.changed_data:
+            request_checks(Region.objects.all(), Release.objects.filter(pk=obj.pk))
 
     def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
         """Protect the current release. `bootstrap` would take it for a new one, and make it the channels' default."""

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
+from django.http import HttpRequest
+
 from provisioning import selectors
 from provisioning.admin import status
 from provisioning.admin.concerns import SHOWN_ROWS, Section, build_section, describe_operations
 from provisioning.admin.rooms import add_rooms, format_cores
+from provisioning.admin.waves import describe_with_controls
 from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import ClusterReading, Installation, Operation, Release
+from provisioning.models import ClusterReading, FleetUpgrade, Installation, Operation, Release
 from provisioning.monitoring.concerns import CONCERNS, RELEASE_CHANGES
 from provisioning.monitoring.survey import load_survey
 from tenants.admin.display import list_of
@@ -37,11 +40,12 @@ def busiest() -> dict[str, Any]:
     return {"title": "Busiest clusters", "busiest": _list_busiest(BUSIEST_ROWS)}
 
 
-def upgrades() -> dict[str, Any]:
-    """Return the context of the page with the releases and the changes between them."""
+def upgrades(request: HttpRequest) -> dict[str, Any]:
+    """Return the context of the page with the latest fleet upgrade, the releases and the changes between them."""
     survey, regions = load_survey(), list(selectors.regions())
     releases = sorted(Release.objects.prefetch_related("channels"), key=lambda it: version_order(it.pk), reverse=True)
     return {
+        **describe_with_controls(request, FleetUpgrade.objects.order_by("created_at").last()),
         "title": "Upgrades",
         "sections": [
             _list_changes("In progress", *OPEN_STATES),
@@ -53,7 +57,7 @@ def upgrades() -> dict[str, Any]:
             (
                 row,
                 survey.releases.get(row.pk, 0),
-                [it for it in regions if it.installed_releases is not None and row.pk not in it.installed_releases],
+                [it for it in regions if not it.capacity.has_release(row.pk)],
             )
             for row in releases
             if row.is_offered or row.pk in survey.releases

@@ -38,7 +38,9 @@ def describe_availability(release: Release) -> list[str]:
         if not region.capacity.has_release(release.pk):
             notes.append(f"{release} is not installed in “{region}”, so it is not offered there.")
         elif region.installed_releases is None and not proof.exists():
-            notes.append(f"{release} has never run in “{region}”. New clusters there wait if its image is missing.")
+            notes.append(
+                f"{release} has never run in “{region}”. A new release is offered there once its image is pulled."
+            )
     return notes
 
 

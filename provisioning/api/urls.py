@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, closures, files, former, sleep, views
+from provisioning.api import archives, backups, closures, files, former, maintenance, sleep, views
 from provisioning.api.notices import NoticesView
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
@@ -20,6 +20,10 @@ urlpatterns = [
     path(_CLUSTER, views.ClusterView.as_view(), name="cluster"),
     path(f"{_CLUSTER}/suspend", views.SuspendView.as_view(), name="cluster-suspend"),
     path(f"{_CLUSTER}/resume", views.ResumeView.as_view(), name="cluster-resume"),
+    path(f"{_CLUSTER}/maintenance-window", maintenance.MaintenanceWindowView.as_view()),
+    path(f"{_CLUSTER}/maintenance", maintenance.ClusterMaintenanceView.as_view()),
+    path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/apply", maintenance.ApplyMaintenanceView.as_view()),
+    path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/postpone", maintenance.PostponeMaintenanceView.as_view()),
     path(f"{_CLUSTER}/sleep-calendar", sleep.SleepCalendarView.as_view(), name="cluster-sleep-calendar"),
     path(f"{_CLUSTER}/restore", views.RestoreView.as_view(), name="cluster-restore"),
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),

@@ -71,6 +71,9 @@ class ClusterBackend(Protocol):
     def installed_releases(self) -> Sequence[str] | None:
         """Return the releases that this process can start, or None if they are fetched on demand. Makes no request."""
 
+    def verify_releases(self, versions: Sequence[str]) -> Sequence[str]:
+        """Start to fetch these releases, and return those that the region has not proven to have. Never waits."""
+
     def prepare(self, release: DesiredRelease) -> None:
         """Start to fetch, verify and unpack a release in this region. `observe` reports the progress."""
 

@@ -26,6 +26,7 @@ class RegionCapacity:
         cluster_count: clusters in any state. A deleted cluster counts until all its resources are gone.
         max_clusters: the limit; None if there is none.
         releases: the installed engine releases; None if they are unknown, or fetched on demand.
+        unverified_releases: those that it has yet to fetch for the first time.
     """
 
     slug: str
@@ -37,10 +38,11 @@ class RegionCapacity:
     cluster_count: int = 0
     max_clusters: int | None = None
     releases: Sequence[str] | None = None
+    unverified_releases: Sequence[str] = ()
 
     def has_release(self, version: str) -> bool:
         """Return whether the region can run a release, as far as that is known."""
-        return self.releases is None or version in self.releases
+        return version not in self.unverified_releases if self.releases is None else version in self.releases
 
     @property
     def has_room(self) -> bool:

@@ -19,6 +19,7 @@ from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
 from provisioning.models.stores import StoredFolder
+from provisioning.models.waves import FleetUpgrade, WaveMember
 
 __all__ = [
     "BACKEND_NAMES",
@@ -34,6 +35,7 @@ __all__ = [
     "Cluster",
     "ClusterQuerySet",
     "ClusterReading",
+    "FleetUpgrade",
     "Installation",
     "KeptFigures",
     "MaintenanceWindow",
@@ -48,4 +50,5 @@ __all__ = [
     "SleepCalendar",
     "SleepState",
     "StoredFolder",
+    "WaveMember",
 ]

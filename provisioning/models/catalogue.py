@@ -53,6 +53,10 @@ class Region(models.Model):
     )
     # None until the first check, and in a region that fetches releases on demand.
     installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
+    # A region that fetches releases offers these only once it has pulled their images.
+    unverified_releases = ArrayField(
+        models.CharField(max_length=20), default=list, db_default=[], blank=True, editable=False
+    )
     # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
     # from a newer database, however far this one has counted since.
     sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")
@@ -80,6 +84,7 @@ class Region(models.Model):
             cluster_count=self.cluster_count,
             max_clusters=self.max_clusters,
             releases=self.installed_releases,
+            unverified_releases=self.unverified_releases,
         )
 
     @property
@@ -166,6 +171,15 @@ class Release(models.Model):
         help_text="Earlier releases that can read everything this release writes, backups included.",
     )
     is_offered = models.BooleanField(default=True, verbose_name="available")
+    is_stopped = models.BooleanField(
+        "stopped",
+        default=False,
+        db_default=False,
+        help_text="Set when a fleet upgrade fails. No new cluster and no upgrade gets a stopped release.",
+    )
+    supported_until = models.DateField(
+        null=True, blank=True, help_text="45 days before, a fleet upgrade to the channel’s default starts by itself."
+    )
 
     def __str__(self) -> str:
         return self.version

@@ -38,6 +38,7 @@ from provisioning.models import (
     Channel,
     Cluster,
     ClusterQuerySet,
+    FleetUpgrade,
     Installation,
     Operation,
     OperationStep,
@@ -46,6 +47,7 @@ from provisioning.models import (
     Release,
 )
 from provisioning.monitoring import capacity, installation, stores
+from provisioning.policy.waves import FleetState
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 
@@ -228,6 +230,19 @@ CONCERNS = {
         Operation,
         lambda rows: rows.filter(kind__in=RELEASE_CHANGES, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
     ),
+    "fleet_upgrade": Concern(
+        "Fleet upgrade stopped or stuck",
+        FleetUpgrade,
+        lambda rows: rows.filter(Q(state=FleetState.STOPPED) | Q(waiting_since__lt=Now() - _DAY)),
+        is_urgent=True,
+    ),
+    "unsupported": Concern(
+        "Past their release’s support",
+        Cluster,
+        lambda rows: rows.counted().filter(release__supported_until__lt=Now() - _DAY),
+        lambda row: f"It runs {row.release_id}.",
+    ),
+    "unverified": Concern("Regions lacking an image", Region, lambda rows: rows.exclude(unverified_releases=[])),
     "backup_failed": Concern(
         "Backups failed in 24 h",
         Backup,

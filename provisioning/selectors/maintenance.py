@@ -6,12 +6,16 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from django.db.models import QuerySet
+from django.db.models.functions import Now
 
 from billing.pricing.hours import WeeklyHours
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, MaintenanceWindow, PendingMaintenance
 from provisioning.policy import maintenance as rules
 from provisioning.policy.maintenance import MaintenanceKind, MaintenanceState
+from tenants.actor import Actor
+
+MAX_ANNOUNCED = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,9 +57,16 @@ def planned_start(row: PendingMaintenance, now: datetime) -> datetime | None:
     return rules.next_start(window_of(row.cluster).hours, earliest=max(now, row.not_before), deadline=row.deadline)
 
 
-def list_pending(cluster: Cluster, now: datetime) -> list[MaintenanceDetail]:
+def list_announced(actor: Actor) -> list[PendingMaintenance]:
+    """Return the organization's next maintenance, for notifications. One query."""
+    rows = all_waiting().filter(organization=actor.organization).exclude(cluster__lifecycle=Lifecycle.DELETED)
+    return list(rows.order_by("due_at", "pk")[:MAX_ANNOUNCED])
+
+
+def list_pending(cluster: Cluster) -> list[MaintenanceDetail]:
     """Return the unfinished maintenance of a cluster that the caller may read: at most one of each kind."""
-    return [detail_of(row, now) for row in cluster.maintenance.filter(state__in=rules.UNFINISHED).order_by("kind")]
+    rows = cluster.maintenance.filter(state__in=rules.UNFINISHED).annotate(now=Now()).order_by("kind")
+    return [detail_of(row, row.now) for row in rows]
 
 
 def detail_of(row: PendingMaintenance, now: datetime) -> MaintenanceDetail:

@@ -11,7 +11,7 @@ from django.db.models import OuterRef, QuerySet, Subquery
 from billing.models import Invoice
 from billing.selectors.payments import load_payment_states
 from common.errors import InvalidRequest, NotFound
-from provisioning.models import Announcement, Cluster, Operation, Region
+from provisioning.models import Announcement, Cluster, FleetUpgrade, Operation, Region, WaveMember
 from provisioning.selectors.clusters import with_operation
 from provisioning.selectors.operations import operations_across_organizations
 from tenants.actor import Actor
@@ -79,3 +79,5 @@ REGIONS = OperatorList(Region.objects.all, time_field="")
 OPERATIONS = OperatorList(Operation.objects.all, complete=_add_details)
 INVOICES = OperatorList(lambda: Invoice.objects.select_related("credits"), complete=_add_payment_states)
 AUDIT_EVENTS = OperatorList(AuditEvent.objects.all, time_field="at")
+FLEET_UPGRADES = OperatorList(FleetUpgrade.objects.all)
+WAVE_MEMBERS = OperatorList(lambda: WaveMember.objects.select_related("maintenance"))

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import UTC
 
 from django.db.models import Prefetch, Q
+from django.db.models.functions import Now, TruncDate
 
 from provisioning.domain import layouts, placement
 from provisioning.domain.releases import CURRENT_RELEASE, MANAGED_PATTERN
@@ -31,6 +33,13 @@ def catalogue() -> Catalogue:
     installed = releases
     if open_regions and all(region.installed_releases is not None for region in open_regions):
         installed = releases.filter(pk__in={it for region in open_regions for it in region.installed_releases or ()})
+    pending = {it for region in open_regions for it in region.unverified_releases}
+    nowhere = [it for it in pending if not any(region.capacity.has_release(it) for region in open_regions)]
+    installed = installed.exclude(pk__in=nowhere)
+    usable = installed.filter(is_stopped=False).exclude(supported_until__lt=TruncDate(Now(), tzinfo=UTC))
+    # A closed release stays if it is all that a channel has.
+    last_resorts = Channel.objects.exclude(releases__in=usable).values("default_release")
+    installed = installed.filter(Q(pk__in=usable) | Q(pk__in=last_resorts))
     channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", installed))
     return Catalogue(
         regions=open_regions,

@@ -14,7 +14,8 @@ from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Backup, Cluster, Operation, Region, Release
+from provisioning.errors import UpgradeFailed
+from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
 from provisioning.services.region_choice import require_capacity, require_labels_of
@@ -24,13 +25,15 @@ from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
 from tenants.services.organizations import lock_unless_suspended
 
+REHEARSAL_FAILED = UpgradeFailed.code
+
 
 @transaction.atomic
-def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
+def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operation:
     """Start a restore test: create a temporary copy from a backup, time it until it is healthy, then delete it.
 
     The copy has no credentials and does not count toward the plan's limit, so an organization may run only one at a
-    time.
+    time. With a `release`, it rehearses a fleet upgrade.
 
     Raises:
         NotFound: no such backup in the organization.
@@ -51,6 +54,8 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, read.load_backup_situation(backup)))
     require_labels_of(backup, backup.cluster.region)
     row = _build_copy(backup)
+    if release:
+        row.release = Release.objects.get(pk=release)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     row.save(force_insert=True)
     changes = {"data_source": [None, str(backup.pk)]}
@@ -127,6 +132,10 @@ def delete_copy(
 def record_failure(row: Cluster, message: str) -> None:
     """Record on the backup that its temporary copy failed to start, and delete the copy."""
     assert row.drill_of_id is not None, "not a restore test copy"
+    if WaveMember.objects.filter(rehearsal__cluster=row).exists():
+        # The new release is in doubt, and the team's backup is not.
+        delete_copy(row, error_code=REHEARSAL_FAILED, message=message)
+        return
     Backup.objects.filter(pk=row.drill_of_id).update(
         verified_at=None,
         recovery_seconds=None,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from provisioning.domain.releases import ReleaseEntry
-from provisioning.models import Channel, Cluster, Release
+from provisioning.models import Channel, Cluster, Region, Release
+from provisioning.services.release_checks import request_checks
 
 
 def add_releases(releases: Sequence[ReleaseEntry]) -> None:
@@ -29,6 +30,7 @@ def add_releases(releases: Sequence[ReleaseEntry]) -> None:
 def _succeed(previous: str, release: Release) -> None:
     # A cluster upgrades within its channel, so every channel that has an earlier release needs this one.
     release.channels.add(*Channel.objects.filter(releases__in=release.upgrades_from))
+    request_checks(Region.objects.all(), Release.objects.filter(pk=release.pk))
     Channel.objects.filter(default_release=previous).update(default_release=release)
     if not Cluster.objects.filter(release=previous).exists():
         # Flowplane no longer brings its program, and no region is known to have it.

@@ -14,6 +14,7 @@ from provisioning.domain.releases import version_order
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
+from tenants.db_time import database_now
 
 _CATALOGUE_MODELS = (("region", Region), ("size", Size), ("channel", Channel), ("release", Release))
 
@@ -53,12 +54,27 @@ def require_release(region: Region, version: str) -> None:
         )
 
 
+def closure_of(release: Release) -> str:
+    """Return why no further cluster should get this release, or ""."""
+    if release.is_stopped:
+        return f"Release {release} was stopped after it failed on a cluster."
+    has_expired = release.supported_until is not None and release.supported_until < database_now().date()
+    return f"Support for release {release} ended on {release.supported_until}." if has_expired else ""
+
+
+def require_open(release: Release) -> None:
+    """Raise `InvalidSpec` if a release is stopped, or no longer supported."""
+    if closure := closure_of(release):
+        raise InvalidSpec(f"{closure} Choose another release.", field="release")
+
+
 def default_release_in(region: Region, channel: Channel) -> Release:
-    """Return the channel's default or, if the region lacks that, the latest earlier release that it has."""
+    """Return the channel's default or, if that is closed or not in the region, the latest usable earlier one."""
     default = channel.default_release
-    if region.capacity.has_release(default.pk):
+    if region.capacity.has_release(default.pk) and not closure_of(default):
         return default
-    installed = channel.releases.filter(is_offered=True, pk__in=region.installed_releases or ())
+    offered = channel.releases.filter(is_offered=True)
+    installed = (it for it in offered if it.is_managed and region.capacity.has_release(it.pk) and not closure_of(it))
     earlier = (release for release in installed if version_order(release.pk) < version_order(default.pk))
     return max(earlier, key=lambda release: version_order(release.pk), default=default)
 
@@ -104,7 +120,7 @@ def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
 
 def _with_release(regions: list[placement.RegionCapacity], request: ClusterRequest) -> list[placement.RegionCapacity]:
     """Return the regions that have the release that the request names or implies. A query only if they may differ."""
-    if len(regions) < 2 or all(region.releases is None for region in regions):
+    if len(regions) < 2 or all(region.releases is None and not region.unverified_releases for region in regions):
         return regions
     implied = (
         Backup.objects.filter(pk=request.from_backup).values_list("release", flat=True)

@@ -12,7 +12,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import UnsupportedChange
 from provisioning.models import Cluster, Release
 from provisioning.services import rollouts
-from provisioning.services.region_choice import require_release
+from provisioning.services.region_choice import require_open, require_release
 from provisioning.services.validation import (
     ChangeValidator,
     ValidatedChange,
@@ -31,6 +31,8 @@ def validate_release_change(kind: OperationKind, version: str, *, without_backup
         previous, release = row.release, get_release(row.channel, version)
         require_path = _require_upgrade_path if kind is OperationKind.UPGRADE else _require_downgrade_path
         require_path(previous, release)
+        if kind is OperationKind.UPGRADE and release.is_stopped:
+            require_open(release)
         require_release(row.region, release.pk)
         before = replace(read.last_observed(row), release=guess_release_state(row.region, release))
         row.release = release

@@ -96,8 +96,13 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     row.partitions = row.size.partitions
     if request.from_backup is None:
         row.release = release or get_release(row.channel, request.release)
-        if not request.release and not region.capacity.has_release(row.release.pk):
-            row.release = region_choice.default_release_in(region, row.channel)
+        if region_choice.closure_of(row.release) or not region.capacity.has_release(row.release.pk):
+            # A closed default without an alternative stays usable, or one failure would end all creations.
+            default = region_choice.default_release_in(region, row.channel)
+            if request.release in ("", default.pk):
+                row.release = default
+            else:
+                region_choice.require_open(row.release)
     else:
         backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
         _set_source_backup(row, backup, request.release)

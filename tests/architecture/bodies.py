@@ -33,6 +33,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages/deletion"): {"name": "paid"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/maintenance-window"): OFFICE_HOURS,
     ("put", "/api/v1/clusters/<uuid:cluster_id>/sleep-calendar"): OFFICE_HOURS | {"ends": "20:00"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/exports"): {
         "kind": "search",

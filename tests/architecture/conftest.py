@@ -24,7 +24,7 @@ from tests.conftest import set_role
 from tests.factories import Person, make_credential, make_invitation, unique
 from tests.provisioning.conftest import cluster_request, region
 from tests.provisioning.fake_region import FakeRegion
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, make_maintenance
 
 __all__ = ["region"]
 
@@ -74,6 +74,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     ids = {
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),
+        "maintenance_id": str(make_maintenance(operation.cluster).pk),
         "backup_id": str(backup.pk),
         "credential_id": str(worker.credential.pk),
         "secret_id": str(worker.secret_row.pk),

@@ -100,6 +100,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/billing-details": {"legal_name": "Acorn Ltd"},
     "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
     "/budget/question": {"dismiss": ""},
+    "/clusters/<uuid:cluster_id>/maintenance": OFFICE_HOURS,
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
@@ -166,7 +167,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
-    elif action == "upgrade":
+    elif action in ("upgrade", "apply"):
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
     elif action == "downgrade":
         offer_downgrade()

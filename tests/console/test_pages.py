@@ -21,6 +21,7 @@ from tests.provisioning.rows import make_backup
 CLUSTER_PAGES = (
     "cluster",
     "cluster_live",
+    "cluster_maintenance",
     "cluster_nodes",
     "cluster_connect",
     "cluster_connect_live",
@@ -102,6 +103,7 @@ def test_another_organizations_objects_return_404(
         "backup_id": make_backup(orders.row).pk,
         "credential_id": credential.pk,
         "membership_id": alice.membership.pk,
+        "maintenance_id": uuid4(),
         "secret_id": uuid4(),
         "closure_id": uuid4(),
         "invitation_id": uuid4(),

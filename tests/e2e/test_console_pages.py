@@ -139,6 +139,28 @@ def test_pages_of_operator_tokens_and_notices(ada, checker, stack, cluster_id):
         page.context.add_cookies(own)
 
 
+def test_pages_of_maintenance_and_fleet_upgrades(ada, checker, stack, cluster_id):
+    rows = f"from tests.provisioning.rows import *; row = Cluster.objects.get(pk='{cluster_id}')"
+    stack.manage("system", "shell", "-c", f"{rows}; make_maintenance(row); make_fleet_upgrade(row, 'paused')")
+    page, own = ada.page, ada.page.context.cookies()
+    ada.open(f"/clusters/{cluster_id}/maintenance")
+    page.get_by_role("button", name="Postpone").click()
+    checker.check()
+    page.goto("about:blank")
+    page.context.add_cookies(
+        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
+    )
+    try:
+        checker.crawl("/operator/provisioning/fleetupgrade/start/", "/operator/upgrades/", follows=lambda _: False)
+        page.get_by_role("link", name="Cancel upgrade").click()
+        page.get_by_label("Reason").fill("Ticket 7")
+        page.get_by_role("button", name="Preview").click()
+        page.get_by_role("button", name="Cancel upgrade").click()
+        checker.check()
+    finally:
+        page.context.add_cookies(own)
+
+
 def test_pages_of_a_former_engine(ada, checker, stack, cluster_id):
     check_former_engine_pages(ada, checker, stack, cluster_id)
 

@@ -32,7 +32,7 @@ from tests.operator_site.pages import make_orphan
 from tests.provisioning.conftest import cluster_request, put_on_plan, region
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import create_healthy, reconcile_until_idle
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, make_fleet_upgrade
 
 __all__ = ["region"]
 
@@ -66,6 +66,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     Seller.objects.create(legal_name="Platform team", country="DE", vat_id="DE136695976")
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
+    make_fleet_upgrade(cluster)
     make_orphan(alice)
     make_invoice(alice.organization)
     adjust(alice.organization, -500)

@@ -30,6 +30,7 @@ from tests.factories import make_credential, sign_in_with_factor
 from tests.operator_site.operators import ALL_ROLES, ask_for_token, sign_in, token_client
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR
+from tests.provisioning.rows import make_fleet_upgrade
 
 pytestmark = pytest.mark.django_db
 
@@ -81,7 +82,7 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
     client = token_client(site, *{role} - {"viewer"})
     for method, address in list_requests():
         assert getattr(client, method)(f"{address}?dryRun=true").json()["field"] == "dryRun"
-        if method == "post" and "/notices" not in address:  # see test_notices.py
+        if method == "post" and not re.search("/notices|/fleet-upgrades", address):  # these have their own tests
             name = address.rpartition("/")[2]
             is_allowed = role == "fleet" or (role == "support" and name not in ("resize", "upgrade"))
             if name in ("close", "undo-closure"):
@@ -94,11 +95,12 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
 def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, document, cluster, charlie):
     services.create_cluster(actor=charlie.actor, request=cluster_request())
     make_credential(charlie)
+    make_fleet_upgrade(cluster)
     Announcement.objects.create(text="Later")
     make_invoice(charlie.organization)
     validate_schema(document)
     assert sum(map(len, document["paths"].values())) == len(list_requests())
-    for path in (path for path in document["paths"] if "{" not in path):
+    for path in (path for path in document["paths"] if "{" not in path and "get" in document["paths"][path]):
         with CaptureQueriesContext(connection) as statements:
             items = checked(document, path, robot.get(path))["items"]
         count = len(statements)

@@ -27,7 +27,7 @@ from tests.factories import make_closure
 from tests.operator_site.pages import make_orphan, page
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy, reconcile_now
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, make_fleet_upgrade
 
 pytestmark = pytest.mark.django_db
 
@@ -92,6 +92,7 @@ def break_rows(person):
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},
         "behind": {"channel": "next"},
+        "unsupported": {"release": Release.objects.create(version="1.99.0", supported_until="2020-01-01")},
         "former": {"release": Release.objects.create(version="8.5.8")},
     }
     other, *clusters = make_clusters(person.organization, len(fields) + 1)
@@ -101,6 +102,7 @@ def break_rows(person):
     )
     other.folders.create(location=executor.shared_store().location, role="second_site", since=EARLIER, error="No.")
     rows["second_site"] = rows["store"] = other
+    rows["fleet_upgrade"] = make_fleet_upgrade(other, "stopped")
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}
@@ -108,6 +110,7 @@ def break_rows(person):
     rows |= dict.fromkeys(("unreachable", "unwatched", "full"), region)
     installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())
     rows |= dict.fromkeys(("stale", "own_backup", "authority"), installation)
+    rows["unverified"] = update(region, unverified_releases=["1.99.0"])
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
     rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)

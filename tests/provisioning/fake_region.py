@@ -226,6 +226,9 @@ class FakeRegion:
     def installed_releases(self) -> list[str] | None:
         return self.releases
 
+    def verify_releases(self, versions):
+        return [version for version in versions if version not in (self.releases or ())]
+
     def prepare(self, release: DesiredRelease) -> None:
         self._enter("prepare", 0)
         self.release = ReleaseState.PREPARING if self.slow else ReleaseState.READY

@@ -17,8 +17,20 @@ from provisioning.domain.enums import (
     OperationState,
     StepState,
 )
-from provisioning.models import Backup, Channel, Cluster, Operation, Release
-from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_RELEASE
+from provisioning.models import (
+    Backup,
+    Channel,
+    Cluster,
+    FleetUpgrade,
+    MaintenanceWindow,
+    Operation,
+    PendingMaintenance,
+    Release,
+)
+from provisioning.policy.maintenance import GRACE, NOTICE
+from provisioning.services.maintenance.pending import schedule
+from tenants.db_time import database_now
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 
 _HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
 
@@ -76,3 +88,21 @@ def offer_downgrade() -> None:
     """Offer the previous release for a downgrade. The built-in catalogue has none across a data format."""
     offer_release(PREVIOUS_RELEASE)
     Release.objects.filter(pk=CURRENT_RELEASE).update(downgrades_to=[PREVIOUS_RELEASE])
+
+
+def make_maintenance(cluster: Cluster) -> PendingMaintenance:
+    """Give a cluster a window, and an upgrade in a week."""
+    hours = {"weekdays": [2, 6], "starts": "02:00", "ends": "04:00", "time_zone": "Europe/Berlin"}
+    MaintenanceWindow.objects.create(organization_id=cluster.organization_id, cluster_id=cluster.pk, **hours)
+    rows, start = Cluster.objects.filter(pk=cluster.pk), database_now() + NOTICE
+    return schedule(rows, "upgrade", target=LATER_RELEASE, reason="A <fix>", not_before=start, deadline=start + GRACE)[
+        0
+    ]
+
+
+def make_fleet_upgrade(cluster: Cluster, state: str = "completed") -> FleetUpgrade:
+    """Create a fleet upgrade that the cluster has passed."""
+    waves = [{"number": 1, "title": "Volunteers", "counts": {"passed": 1}}]
+    upgrade = FleetUpgrade.objects.create(release_id=CURRENT_RELEASE, reason="A fix", state=state, wave=1, waves=waves)
+    upgrade.members.create(cluster=cluster, wave=1, source=PREVIOUS_RELEASE, target=CURRENT_RELEASE, status="passed")
+    return upgrade

@@ -43,6 +43,8 @@ PAGES = {
     "Regions": "provisioning/region/",
     "A region": "provisioning/region/local/change/",
     "Upgrades": "upgrades/",
+    "Fleet upgrades": "provisioning/fleetupgrade/",
+    "Wave members": "provisioning/wavemember/",
     "Billing": "revenue/",
     "Catalogue": "provisioning/size/",
     "Audit": "tenants/auditevent/",

@@ -44,8 +44,8 @@ from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
 
 MEMBERS, CREDENTIALS = 20, 5
-# These need an engine, a log archive in the backup store, or the demo. The root only redirects, and files are no pages.
-_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|^/mailbox$|^/$|/pdf$|/xml$|csv$")
+# These need an engine, a log archive, pending maintenance or the demo. The root only redirects, and files are no pages.
+_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|/maintenance/ID|^/mailbox$|^/$|/pdf$|/xml$|csv$")
 _ACCOUNT_PAGES = ("account_email", "account_change_password", "mfa_index", "usersessions_list")
 _HISTORY = """
 INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,

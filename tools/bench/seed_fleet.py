@@ -50,6 +50,12 @@ FROM fleet;
 INSERT INTO provisioning_regionday (region_id, day, memory_mib, used_memory_mib, cpu_millis, used_cpu_millis)
 SELECT 'local', current_date - i, n * (640 - 3 * i), n * (140 - i), n * (200 - i), n * (100 - i + i % 7)
 FROM generate_series(1, 89) AS i, (SELECT max(n) AS n FROM fleet) AS last;
+INSERT INTO provisioning_fleetupgrade (id, release_id, from_release, is_rollback, reason, is_urgent, notice_days,
+    max_parallel, state, wave, waves, stop_reason, waits_for, lacks_observations)
+VALUES (gen_random_uuid(), '1.5.9', '', false, 'A fix', false, 7, 5, 'paused', 1,
+    '[{"number": 1, "title": "All", "counts": {"waiting": 1}}]', '', '', false);
+INSERT INTO provisioning_wavemember (id, upgrade_id, cluster_id, wave, source, target, status, detail, known_failures)
+SELECT gen_random_uuid(), u.id, fleet.id, 1, '1.5.0', '1.5.9', 'waiting', '', 0 FROM fleet, provisioning_fleetupgrade u;
 UPDATE provisioning_region SET (total_memory_gib, total_cores) = (SELECT max(n), max(n) / 3 FROM fleet);
 """
 

@@ -226,6 +226,28 @@ groups:
           concern: upgrade_failed
           summary: An upgrade in {{ $labels.region }} has failed within the last day.
           runbook: docs/runbook.md#alerts
+      - alert: FlowplaneFleetUpgradeStopped
+        expr: max without (instance, pod) (flowplane_concerns{concern="fleet_upgrade"}) > 0
+        labels: {severity: critical}
+        annotations:
+          concern: fleet_upgrade
+          summary: A fleet upgrade has stopped, or has been stuck for a day. The Upgrades page says why.
+          runbook: docs/runbook.md#alerts
+      - alert: FlowplaneClustersUnsupported
+        expr: max without (instance, pod) (flowplane_concerns{concern="unsupported"}) > 0
+        labels: {severity: info}
+        annotations:
+          concern: unsupported
+          summary: Clusters in {{ $labels.region }} run a release whose support has ended.
+          runbook: docs/runbook.md#alerts
+      - alert: FlowplaneImageUnverified
+        expr: max without (instance, pod) (flowplane_concerns{concern="unverified"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          concern: unverified
+          summary: The region {{ $labels.region }} cannot pull a release's image. See the pods in fp-image-checks.
+          runbook: docs/runbook.md#alerts
       - alert: FlowplaneClustersBehind
         expr: max without (instance, pod) (flowplane_concerns{concern="behind"}) > 0
         for: 14d

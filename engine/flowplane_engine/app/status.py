@@ -58,7 +58,8 @@ class NodeStatus:
         return json_response({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _get_status(self, _: Query) -> HttpResponse:
-        return json_response(self.describe() | describe_use())
+        failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())
+        return json_response(self.describe() | describe_use() | {"failed_commands": failures})
 
     def describe(self) -> dict[str, Any]:
         """Return the node's status."""

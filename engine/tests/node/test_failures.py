@@ -45,6 +45,7 @@ def test_a_command_that_fails_partway_leaves_nothing(node):
     assert failed.value.code() is grpc.StatusCode.INTERNAL
     node.wait_until(lambda: node.status()["state"] == "serving")
     assert (node.instances_started(), node.waiting_instances()) == (1, {key})
+    assert node.status()["failed_commands"] == 1
     assert "KeyError" in node.errors
     assert "canary" not in node.errors
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from rest_framework import serializers
 
 from provisioning.api.queries import ClusterQuery, OperationQuery
+from provisioning.policy.waves import MemberStatus
+from tenants.api.fields import one_of
 from tenants.api.queries import AuditQuery, NameQuery, PageQuery
 
 
@@ -47,3 +49,12 @@ class FleetOperationQuery(OwnedQuery, OperationQuery):
 
 class FleetAuditQuery(OwnedQuery, AuditQuery):
     """Filters for audit events."""
+
+
+class WaveMemberQuery(PageQuery):
+    """Filters for the members of fleet upgrades."""
+
+    upgrade_id = serializers.UUIDField(required=False)
+    cluster_id = serializers.UUIDField(required=False)
+    wave = serializers.IntegerField(required=False, min_value=0)
+    status = one_of(MemberStatus)(required=False)

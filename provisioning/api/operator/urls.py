@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from provisioning import services
-from provisioning.api.operator import queries, schemas
+from provisioning.api.operator import queries, schemas, waves
 from provisioning.api.operator.notices import NOTICE_ROUTES
 from provisioning.api.operator.views import action_route, control_route, read_routes
 from provisioning.api.schemas.closures import ClosureSchema
@@ -22,6 +22,7 @@ urlpatterns = [
     *NOTICE_ROUTES,
     *read_routes("invoice", lists.INVOICES, schemas.FleetInvoiceSchema, queries.OwnedQuery),
     *read_routes("audit-event", lists.AUDIT_EVENTS, schemas.FleetAuditEventSchema, queries.FleetAuditQuery),
+    *waves.urlpatterns,
     *map(action_route, ACTIONS),
     control_route("retry", services.retry_operation, "Retry a failed operation, or skip its backoff."),
     control_route("cancel", services.cancel_operation, "Undo an operation. For a creation, that deletes the cluster."),

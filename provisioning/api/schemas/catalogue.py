@@ -41,6 +41,9 @@ class RegionSchema(ResponseSchema):
         allow_null=True,
         help_text="The only releases that it can run; null for any.",
     )
+    unverified_releases = serializers.ListField(
+        child=serializers.CharField(), help_text="The releases that it cannot run yet."
+    )
     maintenance_since = serializers.DateTimeField(
         allow_null=True, help_text="When maintenance started. Changes are accepted and wait until it ends."
     )
@@ -105,6 +108,7 @@ class ReleaseSchema(ResponseSchema):
         child=serializers.CharField(), help_text="The earlier releases that can read this one's data and backups."
     )
     serves_rest = serializers.BooleanField(help_text="Whether its clusters have `endpoint.rest`: from 1.3.0 on.")
+    supported_until = serializers.DateField(allow_null=True, help_text="Flowplane upgrades its clusters by this day.")
 
     @staticmethod
     def read_licence_allows(release: Release) -> str:

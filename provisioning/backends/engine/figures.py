@@ -30,6 +30,7 @@ class NodeFigures:
     disk_free_bytes: int | None = None
     unarchived_records: int | None = None
     unviewed_records: int | None = None
+    failed_commands: int | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -44,6 +45,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             NodeStatus(body["reason"] or body["state"]),
             memory_bytes=_number(body.get("total_memory_bytes", body.get("memory_bytes"))),
             cpu_ms=_number(body.get("total_cpu_ms")),
+            failed_commands=_number(body.get("failed_commands")),
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )

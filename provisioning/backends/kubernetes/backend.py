@@ -28,6 +28,7 @@ from provisioning.backends.kubernetes.connection import connect
 from provisioning.backends.kubernetes.drift import key_of
 from provisioning.backends.kubernetes.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace
+from provisioning.backends.kubernetes.image_checks import find_unverified
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.kinds import (
     CLAIM,
@@ -129,7 +130,11 @@ class KubernetesBackend:
         return build_excerpt(read(is_previous=True), read(is_previous=False))
 
     def installed_releases(self) -> None:
-        """See `ClusterBackend`. Only a kubelet can tell whether an image exists; `reserve` asks one."""
+        """See `ClusterBackend`. Only a kubelet can tell whether an image exists."""
+
+    def verify_releases(self, versions: Sequence[str]) -> Sequence[str]:
+        """See `ClusterBackend` and `image_checks`."""
+        return find_unverified(self._api, self._charts, self._settings, versions)
 
     def prepare(self, release: DesiredRelease) -> None:
         """See `ClusterBackend`. Only checks that an image is configured: the kubelet pulls it on demand."""

@@ -16,7 +16,7 @@ from provisioning.backends.kubernetes.values import RETIRED_INGRESS, uses_retire
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 _SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
-_SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.2.0"), _SIZE, "", "")
+SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.2.0"), _SIZE, "", "")
 
 
 def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iterator[str]:
@@ -25,7 +25,7 @@ def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iter
     Raises:
         Permanent: the chart refuses the values, or the region does not serve or allow a kind that they enable.
     """
-    rendered = charts.render_placeholders(RenderInput(_SAMPLE))
+    rendered = charts.render_placeholders(RenderInput(SAMPLE))
     for kind in kinds_in(settings.values):
         with explaining_unserved(kind):
             api.find(kind, SYSTEM, is_metadata_only=True)

@@ -92,6 +92,10 @@ class LocalBackend:
         """See `ClusterBackend`."""
         return sorted(version for version, program in self._settings.releases.items() if program.exists())
 
+    def verify_releases(self, versions: Sequence[str]) -> Sequence[str]:
+        """See `ClusterBackend`."""
+        return sorted(set(versions) - set(self.installed_releases()))
+
     def prepare(self, release: DesiredRelease) -> None:
         """See `ClusterBackend`. There is nothing to prepare: setup installs the engine releases.
 

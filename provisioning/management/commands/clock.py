@@ -28,6 +28,7 @@ from provisioning.reconciler.periodic import (
 from provisioning.services import (
     alert_mails,
     notice_mails,
+    release_checks,
     schedules,
     sleep,
     stale_database,
@@ -39,6 +40,7 @@ from provisioning.services import (
 )
 from provisioning.services.closing import progress as closing
 from provisioning.services.maintenance.periodic import run_maintenance
+from provisioning.services.maintenance.waves.planning import start_for_end_of_support
 from provisioning.sql import is_unavailable
 from tenants import idempotency, mail
 from tenants import services as tenancy
@@ -58,6 +60,7 @@ STORE_WORK_EVERY_SECONDS = 5.0
 SCHEDULES_EVERY_SECONDS = 30.0
 SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
+SUPPORT_EVERY_SECONDS = 300.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
 INVOICES_EVERY_SECONDS = 60.0
@@ -109,6 +112,8 @@ class Command(BaseCommand):
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
             (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(run_maintenance)),
+            (MAINTENANCE_EVERY_SECONDS, BackgroundTask(release_checks.verify_due, is_due=release_checks.has_due)),
+            (SUPPORT_EVERY_SECONDS, start_for_end_of_support),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),

@@ -49,6 +49,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
+    OwnedTable("provisioning.WaveMember", "", "cluster__organization"),
     OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),
     OwnedTable("provisioning.PendingMaintenance", "pending maintenance"),
     OwnedTable("provisioning.SleepCalendar", "sleep calendars"),

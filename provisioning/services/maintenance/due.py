@@ -7,6 +7,7 @@ from collections import Counter
 from datetime import datetime, timedelta
 from functools import reduce
 from operator import or_
+from uuid import UUID
 
 from django.db import connection, transaction
 from django.db.models import Exists, F, OuterRef, Q, QuerySet
@@ -37,6 +38,11 @@ IS_IDLE = Q(
     cluster__previous_release=None,
 )
 _PERMISSIONS = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
+
+
+def actor_in(organization_id: UUID) -> Actor:
+    """Return the actor that a team sees on the operations of maintenance."""
+    return Actor(PrincipalKind.SYSTEM, "", "Maintenance", organization_id, _PERMISSIONS)
 
 
 def lock_starts() -> None:
@@ -106,7 +112,7 @@ def _try_start(seen: PendingMaintenance, now: datetime) -> bool:
         return False
     try:
         with transaction.atomic():
-            pending.start(Actor(PrincipalKind.SYSTEM, "", "Maintenance", row.organization_id, _PERMISSIONS), row)
+            pending.start(actor_in(row.organization_id), row)
     except ControlPlaneError as error:
         refusal = error.message
     except Exception as error:  # error boundary: one cluster must not block the rest of the batch

@@ -11,12 +11,21 @@ from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Operation, PendingMaintenance
 from provisioning.policy.maintenance import MaintenanceKind
+from provisioning.policy.waves import FleetState
+from provisioning.selectors import load_situation
 from provisioning.services import clusters
 from tenants.actor import Actor
 
-IS_SERVING = Q(
-    cluster__lifecycle=Lifecycle.RUNNING,
-    cluster__conditions__contains=[{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}],
+
+def is_serving(path: str = "cluster__") -> Q:
+    """Return the filter for rows whose cluster, at the end of this lookup path, runs and is available."""
+    available = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
+    return Q((f"{path}lifecycle", Lifecycle.RUNNING), (f"{path}conditions__contains", available))
+
+
+# A fleet upgrade that is complete may still wait for suspended clusters.
+_IS_PERMITTED = Q(member=None) | Q(
+    member__upgrade__state__in=(FleetState.ACTIVE, FleetState.COMPLETED), member__upgrade__lacks_observations=False
 )
 
 
@@ -34,14 +43,15 @@ class KindRules:
 
 
 KINDS: dict[str, KindRules] = {
-    MaintenanceKind.UPGRADE: KindRules("release_id", IS_SERVING),
-    MaintenanceKind.MOVE: KindRules("region_id", IS_SERVING | Q(cluster__lifecycle=Lifecycle.SUSPENDED)),
+    MaintenanceKind.UPGRADE: KindRules("release_id", is_serving() & _IS_PERMITTED),
+    MaintenanceKind.MOVE: KindRules("region_id", is_serving() | Q(cluster__lifecycle=Lifecycle.SUSPENDED)),
 }
 
 
 def _start_upgrade(actor: Actor, row: PendingMaintenance) -> Operation:
     change = clusters.downgrade_cluster if row.is_downgrade else clusters.upgrade_cluster
-    return change(actor=actor, cluster_id=row.cluster_id, release=row.target)
+    has_store = load_situation(row.cluster).has_store
+    return change(actor=actor, cluster_id=row.cluster_id, release=row.target, without_backup=not has_store)
 
 
 # Each requests its kind's operation, and may set `row.target`. The organization and the cluster are locked. The actor

@@ -51,7 +51,9 @@ def schedule(
 
 def cancel(rows: QuerySet[PendingMaintenance]) -> int:
     """Cancel those that have not started, and return their number. One statement."""
-    return rows.filter(state=MaintenanceState.WAITING).update(state=MaintenanceState.CANCELLED)
+    # The state is outside the subquery, so that it is checked again after a wait for the row's lock.
+    waiting = PendingMaintenance.objects.filter(pk__in=rows.values("pk"), state=MaintenanceState.WAITING)
+    return waiting.update(state=MaintenanceState.CANCELLED)
 
 
 def replan(rows: Iterable[PendingMaintenance], now: datetime) -> None:

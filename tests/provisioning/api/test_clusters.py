@@ -249,6 +249,7 @@ def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: 
     assert entry == {
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
         "releases": None,
+        "unverified_releases": [],
     }  # fmt: skip
     stable = next(channel for channel in catalogue["channels"] if channel["slug"] == "stable")
     assert stable["default_release"] == CURRENT_RELEASE

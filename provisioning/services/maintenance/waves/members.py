@@ -1,0 +1,162 @@
+"""Derive each member's status from its operation and its cluster. A constant number of statements."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Any
+
+from django.db.models import F, Q
+from django.db.models.fields.json import KeyTextTransform, KeyTransform
+from django.db.models.functions import Coalesce, Greatest, Now
+
+from provisioning import conditions
+from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.operator_notes import without_notes
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, FleetUpgrade, WaveMember
+from provisioning.policy.maintenance import MaintenanceState
+from provisioning.policy.waves import REHEARSAL, REST, EngineSigns, MemberStatus, find_failure
+from provisioning.services.drills import REHEARSAL_FAILED
+from provisioning.services.maintenance.due import IS_IDLE
+from provisioning.services.maintenance.kinds import is_serving
+
+# An idle cluster of a large region may go unobserved for hours, so those under observation are enqueued.
+OBSERVE_EVERY = timedelta(minutes=5)
+OBSERVATION_BATCH = 10
+UNOBSERVED = "Its state is not known."
+
+# A member with the annotations of `_FACTS`.
+_Row = Any
+_Verdict = tuple[str, str]
+_FACTS = {
+    "release": F("cluster__release"),
+    "lifecycle": F("cluster__lifecycle"),
+    "pause_reason": F("cluster__pause_reason"),
+    "conditions": F("cluster__conditions"),
+    "observed_at": F("cluster__observed_at"),
+    "last_exit_at": KeyTextTransform("at", KeyTransform("-1", "cluster__exits")),
+    "unreachable_since": F("cluster__region__unreachable_since"),
+    "maintenance_since": F("cluster__region__maintenance_since"),
+    "read_at": F("cluster__reading__read_at"),
+    "nodes": F("cluster__reading__nodes"),
+    "is_idle": IS_IDLE,
+    "is_serving": is_serving(),
+    "is_overdue": Q(cluster__due_at__lt=Now() - OBSERVE_EVERY),
+    "state": F("maintenance__state"),
+    "refusal": F("maintenance__refusal"),
+    "error": Coalesce("rehearsal__error_message", "maintenance__operation__error_message"),
+    "since": Greatest("maintenance__operation__finished_at", "resumed_at"),
+}
+
+
+def review_members(upgrade: FleetUpgrade, now: datetime) -> None:
+    """Update the members that may have changed. In the early waves, a passed one can fail until its wave ends."""
+    has_begun = Q(wave__lte=upgrade.wave) | Q(maintenance__operation__isnull=False)
+    is_settled = Q(status=MemberStatus.PASSED) & (Q(wave__lt=upgrade.wave) | Q(wave__gte=REST))
+    members = upgrade.members.filter(has_begun).exclude(status__in=(MemberStatus.FAILED, MemberStatus.EXCLUDED))
+    rows: list[_Row] = list(members.exclude(is_settled).select_related("rehearsal").annotate(**_FACTS))
+    changed = []
+    for row in rows:
+        verdict = _judge_rehearsal(row) if row.wave == REHEARSAL else _judge(row, now)
+        if verdict != (row.status, row.detail):
+            row.status, row.detail = verdict
+            row.known_failures = _count_failures(row) if row.status == MemberStatus.FAILED else row.known_failures
+            changed.append(row)
+    save_members(changed, "status", "detail", "known_failures")
+    _enqueue([row for row in rows if row.status == MemberStatus.OBSERVED and row.detail != UNOBSERVED], now)
+
+
+def save_members(rows: Sequence[WaveMember], *fields: str) -> None:
+    """Save these fields of many members. An upsert, because `bulk_update` takes quadratic time."""
+    WaveMember.objects.bulk_create(rows, update_conflicts=True, unique_fields=["id"], update_fields=fields)
+
+
+def _judge_rehearsal(row: _Row) -> _Verdict:
+    operation = row.rehearsal
+    if row.status in (MemberStatus.WAITING, MemberStatus.SKIPPED):
+        return _judge_leaving(row, row.source) or (row.status, row.detail)
+    if operation and operation.state in OPEN_STATES:
+        return MemberStatus.STARTED, UNOBSERVED if row.unreachable_since else ""
+    if operation and operation.state == OperationState.SUCCEEDED:
+        return MemberStatus.WAITING if operation.kind == OperationKind.BACK_UP else MemberStatus.PASSED, ""
+    if operation and (operation.state == OperationState.FAILED or operation.error_code == REHEARSAL_FAILED):
+        return MemberStatus.FAILED, f"Its rehearsal has failed. {without_notes(row.error)}"
+    return MemberStatus.EXCLUDED, "Its rehearsal was cancelled."
+
+
+def _judge(row: _Row, now: datetime) -> _Verdict:
+    match row.state:
+        case MaintenanceState.FAILED:
+            return MemberStatus.FAILED, without_notes(row.error)
+        case MaintenanceState.STARTED:
+            return MemberStatus.STARTED, UNOBSERVED if row.unreachable_since else ""
+        case MaintenanceState.COMPLETED:
+            return _judge_upgraded(row, now)
+        case MaintenanceState.CANCELLED:
+            return _judge_leaving(row, row.source) or (MemberStatus.EXCLUDED, "Its maintenance was cancelled.")
+    return _judge_leaving(row, row.source) or _judge_waiting(row)
+
+
+def _judge_leaving(row: _Row, expected: str) -> _Verdict | None:
+    # An open operation may still be undone.
+    if row.is_idle and row.lifecycle == Lifecycle.DELETED:
+        return MemberStatus.EXCLUDED, "It was deleted."
+    if row.is_idle and row.release != expected:
+        return MemberStatus.EXCLUDED, f"Another change has put it on {row.release}."
+    return None
+
+
+def _judge_waiting(row: _Row) -> _Verdict:
+    if (row.unreachable_since or row.maintenance_since) and row.lifecycle == Lifecycle.RUNNING:
+        return MemberStatus.WAITING, "Its region is unreachable or in maintenance."
+    obstacles = {
+        "It is not running.": row.lifecycle != Lifecycle.RUNNING,
+        "It is paused.": row.pause_reason,
+        "Another operation has not finished.": not row.is_idle,
+        "It is unhealthy.": not row.is_serving,
+    }
+    detail = next((text for text, applies in obstacles.items() if applies), row.refusal or "")
+    return MemberStatus.SKIPPED if detail else MemberStatus.WAITING, detail
+
+
+def _judge_upgraded(row: _Row, now: datetime) -> _Verdict:
+    available = next((it for it in conditions.from_json(row.conditions) if it.type is ConditionType.AVAILABLE), None)
+    should_serve = row.lifecycle == Lifecycle.RUNNING and row.is_idle and not row.maintenance_since
+    signs = EngineSigns(
+        available if should_serve else None,
+        row.last_exit_at and datetime.fromisoformat(row.last_exit_at),
+        has_failed_commands=_count_failures(row) not in (0, row.known_failures),
+    )
+    if failure := find_failure(signs, since=row.since, now=now):
+        return MemberStatus.FAILED, failure
+    if left := _judge_leaving(row, row.target):
+        return left
+    is_unknown = row.unreachable_since or row.is_overdue or not available or available.status is ConditionStatus.UNKNOWN
+    if row.lifecycle != Lifecycle.RUNNING and row.status != MemberStatus.PASSED:
+        return MemberStatus.SKIPPED, "It has the release, and is not running."
+    if should_serve and (is_unknown or not row.is_serving):
+        return MemberStatus.OBSERVED, UNOBSERVED if is_unknown else "It is unavailable."
+    # Time alone proves nothing: the cluster and its figures must have been seen after that time.
+    has_figures = any(node["position"] is not None for node in row.nodes or ())
+    is_proven = should_serve and has_figures and min(row.observed_at, row.read_at) >= _end_of(row)
+    return MemberStatus.PASSED if is_proven or row.status == MemberStatus.PASSED else MemberStatus.OBSERVED, ""
+
+
+def _end_of(row: _Row) -> datetime:
+    end: datetime = row.since + row.upgrade.observation_of(row.wave)
+    return end
+
+
+def _count_failures(row: _Row) -> int:
+    """The upgrade has restarted every node, so a later reading counts only the new release's failed commands."""
+    is_current = row.since and row.read_at and row.read_at > row.since
+    return sum(node.get("failed_commands") or 0 for node in row.nodes) if is_current else 0
+
+
+def _enqueue(rows: Sequence[_Row], now: datetime) -> None:
+    ended = [row for row in rows if row.observed_at < _end_of(row) <= now]
+    old = sorted((row for row in rows if row.observed_at < now - OBSERVE_EVERY), key=lambda row: row.observed_at)
+    keys = [row.cluster_id for row in (*ended, *old)[:OBSERVATION_BATCH]]
+    idle = Cluster.objects.filter(pk__in=keys, due_at__gt=Now()).select_for_update(no_key=True, skip_locked=True)
+    Cluster.objects.filter(pk__in=idle).update(due_at=Now())

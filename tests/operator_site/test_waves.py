@@ -1,0 +1,73 @@
+"""Fleet upgrades on the operator site and in its API, and the check of a release's image."""
+
+import re
+from html import unescape
+
+import pytest
+
+from config.web.openapi import OPERATOR_API as API
+from provisioning import executor, services
+from provisioning.errors import InvalidSpec
+from provisioning.models import Channel, FleetUpgrade, Region, Release
+from provisioning.services import release_checks
+from provisioning.services.maintenance.waves.controls import CONTROLS
+from tenants.models import AuditEvent
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
+from tests.operator_site.operators import token_client
+from tests.operator_site.pages import add, change, page
+from tests.provisioning.conftest import cluster_request
+
+pytestmark = pytest.mark.django_db
+
+REASON = {"reason": "A <fix>"}
+START = REASON | {"release": LATER_RELEASE}
+
+
+def test_the_site_previews_and_confirms_each_change(site, orders):
+    for name, fields, state in (
+        ("start", START, "active"),
+        ("pause", REASON, "paused"),
+        ("cancel", REASON, "cancelled"),
+    ):
+        (url,) = re.findall(f'href="([^"]+/{name}/)"', page(site, "upgrades"))
+        preview = site.post(url, fields).text
+        assert not FleetUpgrade.objects.filter(state=state).exists()
+        hidden = {key: unescape(it) for key, it in re.findall(r'"hidden" name="(\w+)" value="([^"]*)"', preview)}
+        shown = site.post(url, hidden, follow=True).text
+        assert FleetUpgrade.objects.values_list("state", "is_urgent", "notice_days").get() == (state, False, 7)
+    assert "A &lt;fix&gt;" in shown
+    members = unescape(re.findall(r'href="([^"]+)">1 excluded', shown)[-1])
+    assert [(it.cluster, it.wave) for it in site.get(members).context["cl"].result_list] == [(orders, 1)]
+    assert AuditEvent.objects.filter(action__startswith="operator.fleetupgrade.").count() == 3
+
+
+def test_the_api_needs_the_fleet_role_and_refuses_what_cannot_work(site, orders):
+    robot, other = token_client(site, "fleet"), token_client(site, "support", "billing")
+
+    def post(path, body=REASON, client=robot):
+        return client.post(f"{API}fleet-upgrades/{path}", body, format="json")
+
+    for wrong in ({"release": "9"}, {"release": CURRENT_RELEASE}, {"max_parallel": 0}, {"notice_days": 1}, {"odd": 1}):
+        assert post("start", START | {"is_urgent": True} | wrong).json()["field"] in wrong
+    assert "cannot be rolled back" in str(post("start?dry_run=true", START).json()["notes"])
+    assert post("start", START, other).status_code == 403
+    key = post("start", START).json()["upgrade"]["id"]
+    assert post("start", START).status_code == post(f"{key}/resume").status_code == 409
+    assert {post(f"{key}/{it.name}", client=other).status_code for it in CONTROLS} == {403}
+    assert post(f"{key}/pause").json()["upgrade"]["state"] == "paused"
+
+
+def test_a_kubernetes_region_offers_a_release_only_once_it_has_the_image(site, alice, region, monkeypatch):
+    monkeypatch.setitem(executor.BACKENDS, "kubernetes", lambda _slug: region)
+    Region.objects.filter(pk="pretend").update(backend="kubernetes")
+    version, stable = patch_release(5), Channel.objects.get(pk="stable")
+    assert not add(site, Release, version=version, is_offered=True)
+    stable.releases.add(version)
+    release_checks.verify_due()
+    assert "pretend" in change(site, stable, default_release=version)["default_release"][0]
+    with pytest.raises(InvalidSpec, match="does not have release"):
+        services.create_cluster(actor=alice.actor, request=cluster_request(release=version))
+
+    region.releases = [version]
+    release_checks.verify_due()
+    assert not change(site, stable, default_release=version)
