@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from django.conf import settings
 from rest_framework import serializers
 
 from provisioning.api.schemas.base import ResponseSchema
 from tenants.api.base import StrictSerializer
-from tenants.models import Closure
 
 
 class ClosureBody(StrictSerializer):
@@ -41,13 +42,13 @@ class ClosureSchema(ResponseSchema):
     report_url = serializers.CharField(help_text="Needs no sign-in. With `Accept: application/json` it returns this.")
 
     @staticmethod
-    def read_removed(row: Closure) -> list[str]:
+    def read_removed(row: Any) -> list[str]:
         return list(row.report.get("removed", ()))
 
     @staticmethod
-    def read_kept(row: Closure) -> list[str]:
+    def read_kept(row: Any) -> list[str]:
         return list(row.report.get("kept", ()))
 
     @staticmethod
-    def read_report_url(row: Closure) -> str:
+    def read_report_url(row: Any) -> str:
         return f"{settings.PUBLIC_URL}{row.report_path}"
