@@ -39,7 +39,7 @@ from tests.provisioning.backends.tokens import EngineClient
 from tools.screenshots.sample_monitors import DEFINITIONS, send_sample_events
 from tools.screenshots.sample_orders import SampleShop
 from tools.testbed.bed import NODE_ADDRESS
-from tools.testbed.build import HELM
+from tools.testbed.build import find_helm_version
 from tools.testbed.engine_image import REPOSITORY
 from tools.testbed.product import CONTAINERFILE
 from tools.testbed.recipe import read_recipe
@@ -165,7 +165,7 @@ def test_image_has_its_programs_but_no_servers(trial: Namespace) -> None:
     assert run("cd / && flowplane --help").startswith("usage: flowplane")
     assert run("cd / && flowplane database migrate --check") == ""
     assert __version__ in run("flowplane --version")
-    assert run("helm version --short").startswith(HELM.partition("@")[2].rpartition(".")[0])
+    assert run("helm version --short").startswith(find_helm_version().rpartition(".")[0])
     assert run("find /usr -type f '(' -name postgres -o -name 'redis-*' ')'") == ""
 
 

@@ -14,7 +14,7 @@ from django.conf import settings
 from embedded.setup import CHECKOUT
 from tests.sources import list_imports
 from tools.testbed import assembly, engine_image, product
-from tools.testbed.build import HELM
+from tools.testbed.build import HELM, find_helm_version
 from tools.testbed.containerfile import read_instructions
 from tools.testbed.recipe import Recipe, read_recipe
 
@@ -99,7 +99,7 @@ def test_image_has_the_paths_that_the_chart_uses(recipe: Recipe) -> None:
 
 def test_flowplane_and_the_testbeds_helm_are_on_the_path(recipe: Recipe) -> None:
     folder = PurePosixPath(recipe.image.variables["PATH"].split(":")[0])
-    assert recipe.programs == {folder / settings.HELM: HELM}
+    assert recipe.programs == {folder / settings.HELM: f"{HELM}@{find_helm_version()}"}
     assert recipe.files[folder / "flowplane"].stat().st_mode & 0o100
     assert recipe.resolve("flowplane/__main__.py") in list_paths(recipe)
 

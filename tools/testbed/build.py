@@ -1,4 +1,4 @@
-"""Compile the testbed's programs from Go modules.
+"""Provide the testbed's programs: Kubernetes from conda-forge, and the others compiled from Go modules.
 
 The module `box` holds the glue code, and its go.mod and go.sum lock the versions. The build patches one dependency in a
 temporary copy.
@@ -13,6 +13,7 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from embedded.conda import provide_prefix
 from embedded.errors import SetupError
 from embedded.setup import Tool, find_python, provide_tools
 from tools.testbed.cache import build_cached, read_files
@@ -20,9 +21,11 @@ from tools.testbed.steps import step
 from tools.testbed.toolchain import run_go
 
 BOX = Path(__file__).resolve().parent / "box"
-# Only the build with the `node` tag has these components.
-NODE_COMPONENTS = frozenset({"kubelet", "kube-proxy", "containerd", "ctr", "coredns", "network-policies"})
-HELM = "helm.sh/helm/v4/cmd/helm@v4.3.1"
+FROM_CONDA = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl")
+# Compiled, because tests must render with the version in Flowplane's image.
+HELM = "helm.sh/helm/v4/cmd/helm"
+# Kubernetes' clients are hundreds of generated packages, in which inlining takes long and gains nothing.
+WITHOUT_INLINING = "-gcflags=k8s.io/client-go/...=-dwarf=false -l"
 SHIM = "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2"
 POLICIES = "sigs.k8s.io/kube-network-policies"
 SIMULATOR = "sigs.k8s.io/kwok"
@@ -65,18 +68,10 @@ NODE_TOOLS = (
 
 @dataclass(frozen=True)
 class Programs:
-    """The locations of the compiled programs."""
+    """The folders of the compiled programs and of Kubernetes' own."""
 
     folder: Path
-
-    @property
-    def node_folder(self) -> Path:
-        """The folder of the programs that only a real node needs; `provide_for_node` fills it."""
-        return self.folder.with_name(f"node-{self.folder.name}")
-
-    @property
-    def box(self) -> Path:
-        return self.folder / "box"
+    kubernetes: Path
 
     @property
     def stages(self) -> Path:
@@ -84,62 +79,52 @@ class Programs:
 
     @property
     def pause(self) -> Path:
-        return self.node_folder / "pause"
+        return self.folder / "pause"
 
     @property
     def path(self) -> str:
         """The PATH prefix for processes inside the testbed."""
-        return f"{self.folder}:{self.node_folder}"
+        return f"{self.folder}:{self.kubernetes}"
 
-    def box_with(self, component: str) -> Path:
-        """Return the program that contains this component."""
-        return (self.node_folder if component in NODE_COMPONENTS else self.folder) / "box"
+    def command(self, component: str) -> list[str]:
+        """Return the command that runs this component."""
+        return [str(self.kubernetes / component)] if component in FROM_CONDA else [str(self.folder / "box"), component]
 
 
 def provide(cache: Path) -> Programs:
-    """Return the programs, compiled the first time (about seven minutes of two cores, 1 GB of modules).
+    """Return the programs, downloaded and compiled the first time, which takes minutes.
 
     Raises:
-        SetupError: a Debian package or a recent Go is missing, or compilation failed.
+        SetupError: a Debian package or a recent Go is missing, or a download or compilation failed.
     """
     provide_tools(TOOLS, find_python())
-    return Programs(build_cached(cache, "programs", _inputs(), _build))
+    kubernetes = provide_prefix(cache, "kubernetes") / "bin"
+    inputs = [*read_files(BOX), Path(__file__).read_bytes()]
+    return Programs(build_cached(cache, "programs", inputs, _build), kubernetes)
 
 
 def provide_for_node(cache: Path) -> Programs:
-    """Return the programs, including those that a real node needs.
+    """Return the programs, and install the Debian packages that a real node needs.
 
     Raises:
         SetupError: as with `provide`.
     """
-    programs = provide(cache)
     provide_tools(NODE_TOOLS, find_python())
-    folder = build_cached(cache, "node-programs", _inputs(), _build_for_node)
-    assert folder == programs.node_folder
-    return programs
+    return provide(cache)
 
 
-def _inputs() -> list[bytes]:
-    return [*read_files(BOX), HELM.encode(), Path(__file__).read_bytes()]
+def find_helm_version() -> str:
+    """Return the version of Helm that go.mod locks."""
+    return _version_of(BOX, HELM.removesuffix("/cmd/helm"))
 
 
 def _build(folder: Path) -> None:
     source = _prepare(folder)
-    _build_box(source, folder)
-    with step(f"compiled and linked {HELM}"):
-        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", HELM, GOBIN=str(folder))
+    with step("compiled and linked the programs"):
+        flags = ("-trimpath", WITHOUT_INLINING, "-ldflags", "-s -w")
+        run_go(source, "build", *flags, "-o", f"{folder}/", ".", "./pause", HELM, SHIM)
     stages = _folder_of(source, SIMULATOR) / "kustomize" / "stage"
     (folder / "stages.yaml").write_text("---\n".join((stages / name).read_text() for name in STAGES))
-    # Tests and developers call kubectl by its usual name.
-    (folder / "kubectl").symlink_to("box")
-    shutil.rmtree(source)
-
-
-def _build_for_node(folder: Path) -> None:
-    source = _prepare(folder)
-    _build_box(source, folder, "-tags", "node")
-    with step("compiled and linked the container shim"):
-        run_go(source, "build", "-trimpath", "-ldflags", "-s -w", "-o", f"{folder}/", SHIM, "./pause")
     (folder / "ctr").symlink_to("box")
     shutil.rmtree(source)
 
@@ -151,13 +136,6 @@ def _prepare(folder: Path) -> Path:
     with step("patched the dependencies"):
         _patch_policies(source)
     return source
-
-
-def _build_box(source: Path, folder: Path, *flags: str) -> None:
-    kubernetes = _version_of(source, "k8s.io/kubernetes")
-    with step(f"compiled and linked Kubernetes {kubernetes}"):
-        target = ("-o", str(folder / "box"), ".")
-        run_go(source, "build", "-trimpath", *flags, "-ldflags", _version_flags(kubernetes), *target)
 
 
 def tidy() -> None:
@@ -200,15 +178,6 @@ def _make_writable(folder: Path) -> None:
     """Add write permission, which copies from Go's module cache lack."""
     for path in (folder, *folder.rglob("*")):
         path.chmod(path.stat().st_mode | 0o200)
-
-
-def _version_flags(version: str) -> str:
-    """Return linker flags that tell Kubernetes which version it is: without one it refuses to start."""
-    major, minor, _ = version.removeprefix("v").split(".")
-    values = {"gitVersion": version, "gitMajor": major, "gitMinor": minor, "gitTreeState": "archive"}
-    packages = ("k8s.io/component-base/version", "k8s.io/client-go/pkg/version")
-    stamps = (f"-X {package}.{name}={value}" for package in packages for name, value in values.items())
-    return " ".join(("-s", "-w", *stamps))
 
 
 def _version_of(source: Path, module: str) -> str:

@@ -105,7 +105,7 @@ def _start_containerd(plane: Plane) -> None:
     (network / "10-testbed.conflist").write_text(
         json.dumps({"cniVersion": "1.0.0", "name": "testbed", "plugins": [pairs]})
     )
-    path = os.pathsep.join((str(plane.programs.node_folder), os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"))
+    path = os.pathsep.join((str(plane.programs.folder), os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"))
     plane.start("containerd", "--config", str(configuration), path=path)
     wait_until(lambda: _is_containerd_ready(plane), f"containerd is ready (see {plane.logs})", seconds=120)
 
@@ -126,7 +126,7 @@ def import_images(plane: Plane, archives: Sequence[Path]) -> None:
 
 
 def _ctr(plane: Plane, *arguments: str) -> str:
-    argv = [str(plane.programs.box_with("ctr")), "ctr", "--address", str(plane.containerd_socket), *arguments]
+    argv = [*plane.programs.command("ctr"), "--address", str(plane.containerd_socket), *arguments]
     return run(argv, purpose=f"ctr {' '.join(arguments)}", cwd=plane.folder)
 
 
@@ -207,7 +207,7 @@ def _start_network_policies(plane: Plane) -> None:
 
 def _start_dns_and_edge(plane: Plane) -> None:
     addresses = {"NAME_SERVER": plane.name_server, "EDGE": plane.edge}
-    folder = str(plane.programs.node_folder)
+    folder = str(plane.programs.folder)
     apply_manifest(plane, "dns.yaml", DOMAIN=plane.domain, IMAGE=images.PAUSE, PROGRAMS=folder, **addresses)
     apply_manifest(plane, "edge.yaml", IMAGE=images.EDGE, **addresses)
     for namespace, name in (("kube-system", "coredns"), ("flowplane-edge", "edge")):

@@ -113,17 +113,17 @@ class Plane:
         Raises:
             SetupError: kubectl failed. The message includes its output.
         """
-        argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
+        argv = [*self.programs.command("kubectl"), "--kubeconfig", str(self.kubeconfig), *arguments]
         return run(argv, purpose=f"kubectl {' '.join(arguments[:3])}", cwd=self.folder)
 
     def succeeds(self, *arguments: str) -> bool:
         """Return whether kubectl succeeds."""
-        argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
+        argv = [*self.programs.command("kubectl"), "--kubeconfig", str(self.kubeconfig), *arguments]
         return subprocess.run(argv, capture_output=True, check=False).returncode == 0
 
     def apply(self, objects: str) -> None:
         """Apply these objects, given as YAML."""
-        argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), "apply", "-f", "-"]
+        argv = [*self.programs.command("kubectl"), "--kubeconfig", str(self.kubeconfig), "apply", "-f", "-"]
         result = subprocess.run(argv, input=objects, capture_output=True, text=True, check=False)
         if result.returncode != 0:
             # Admission can briefly lag behind the API server. Retry once, this time raising on failure.
@@ -162,7 +162,7 @@ class Plane:
         script = SCRIPTS.get(component)
         if script:
             return [sys.executable, "-I", "-S", str(script)]
-        return [str(self.programs.box_with(component)), component]
+        return self.programs.command(component)
 
     def components(self) -> list[str]:
         """Return the names of the components that were started."""

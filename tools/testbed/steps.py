@@ -11,7 +11,8 @@ if TYPE_CHECKING:
 
 from embedded.errors import SetupError
 
-POLL_SECONDS = 0.1
+# Most polls start kubectl, which takes CPU time from the component that is starting.
+POLL_SECONDS = 0.4
 
 
 @contextlib.contextmanager

@@ -1,5 +1,3 @@
-//go:build node
-
 package main
 
 import (
@@ -17,20 +15,7 @@ import (
 	_ "github.com/coredns/coredns/plugin/kubernetes"
 	_ "github.com/coredns/coredns/plugin/ready"
 	_ "github.com/coredns/coredns/plugin/template"
-	"github.com/spf13/cobra"
-	proxy "k8s.io/kubernetes/cmd/kube-proxy/app"
-	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 )
-
-// A real node's components are a fifth of all packages. Simulated nodes do not need them.
-func init() {
-	components["kubelet"] = command(func() *cobra.Command { return kubelet.NewKubeletCommand(context.Background()) })
-	components["kube-proxy"] = command(proxy.NewProxyCommand)
-	components["containerd"] = runContainerd
-	components["ctr"] = runCtr
-	components["coredns"] = runCoreDNS
-	components["network-policies"] = runNetworkPolicies
-}
 
 func runContainerd([]string) error { return containerd.App().Run(context.Background(), os.Args) }
 
