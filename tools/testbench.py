@@ -55,7 +55,7 @@ PRISTINE = "pristine"
 POSTGRES = postgres_of(16)
 # What migrations can import or read.
 MIGRATION_INPUTS = ("billing", "common", "config", "console", "embedded", "provisioning", "requirements", "tenants")
-KEPT_DATABASES = 3
+KEPT_DATABASES = 10
 
 
 class Testbench:
@@ -187,13 +187,17 @@ def copy_migrated_database(home: Home) -> None:
     folder = home.cache / "test-databases"
     migrated = folder / digest(sys.version.encode(), *parts)
     folder.mkdir(exist_ok=True)
-    with file_lock(folder):
-        if not migrated.exists():
-            drop_unfinished(folder)
+    # Migrations take long, so only the tests of this checkout wait for them.
+    with file_lock(Path(__file__).parent):
+        while not _copy_if_cached(migrated, home.database_folder):
             _save_migrated_database(home.cache, migrated)
-            for old in sorted(folder.iterdir(), key=lambda path: path.stat().st_ctime)[:-KEPT_DATABASES]:
-                shutil.rmtree(old.rename(old.with_name(UNFINISHED)))
-        _copy_with_owner(migrated, home.database_folder)
+
+
+def _copy_if_cached(migrated: Path, target: Path) -> bool:
+    with file_lock(migrated.parent):
+        if is_cached := migrated.exists():
+            _copy_with_owner(migrated, target)
+    return is_cached
 
 
 def _save_migrated_database(cache: Path, target: Path) -> None:
@@ -202,8 +206,13 @@ def _save_migrated_database(cache: Path, target: Path) -> None:
         bench.start()
         bench.apply_migrations()
         database.stop_strays(bench.home)
-        _copy_with_owner(bench.home.database_folder, target.with_name(UNFINISHED))
-        target.with_name(UNFINISHED).rename(target)
+        with file_lock(target.parent):
+            drop_unfinished(target.parent)
+            if not target.exists():
+                _copy_with_owner(bench.home.database_folder, target.with_name(UNFINISHED))
+                target.with_name(UNFINISHED).rename(target)
+            for old in sorted(target.parent.iterdir(), key=lambda path: path.stat().st_ctime)[:-KEPT_DATABASES]:
+                shutil.rmtree(old.rename(old.with_name(UNFINISHED)))
     finally:
         bench.stop()
 
