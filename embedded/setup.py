@@ -56,7 +56,10 @@ class SharedLibrary(Tool):
         return ctypes.util.find_library(self.program) is not None
 
 
-CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the console in the tests")
+# The build without a user interface needs little more than half of the CPU time.
+CHROMIUM = Tool(
+    "chromium-headless-shell", ("chromium-headless-shell", "fonts-liberation"), "drives the console in the tests"
+)
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
 FAULT_TOOLS = (
     Tool("ip", ("iproute2",), "makes a network for the engine's fault tests"),

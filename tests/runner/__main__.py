@@ -24,7 +24,7 @@ from tests.runner.summary import Result, count, describe_results, describe_time,
 
 QUICK_MINUTES, ALL_MINUTES = 5, 25
 # A newcomer lacks these, so a quick test that starts one must fail on a machine that has them too.
-HEAVY_TOOLS = ("chromium", "go", "java", "javac", "mount", "mvn", "strace", "unshare")
+HEAVY_TOOLS = ("chromium-headless-shell", "go", "java", "javac", "mount", "mvn", "strace", "unshare")
 
 
 def main() -> int:
@@ -67,7 +67,7 @@ def prepare(suites: Sequence[Suite]) -> None:
     for suite in suites:
         set_up(suite.name)
     if needs_testbed:
-        print("Building the testbed. The first time, that takes 10 to 20 minutes.", flush=True)
+        print("Building the testbed. The first time, that takes about 10 minutes.", flush=True)
         run([sys.executable, "-m", "tools.testbed", "build"], purpose="Building the testbed", cwd=CHECKOUT)
 
 

@@ -62,9 +62,9 @@ def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserConte
     Raises:
         SetupError: it is not installed.
     """
-    program = shutil.which("chromium")
+    program = shutil.which("chromium-headless-shell")
     if program is None:
-        raise SetupError("Chromium is missing. As root: apt-get install chromium")
+        raise SetupError("Chromium is missing. As root: apt-get install chromium-headless-shell")
     # Chromium's sandbox refuses to work for root.
     switches = [*_SWITCHES, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
     with tempfile.TemporaryDirectory(prefix="flowplane-browser-") as profile, sync_playwright() as playwright:
