@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -131,8 +132,16 @@ ALL: dict[str, Values] = {"minimal": MINIMAL, "managed": MANAGED} | VARIANTS
 def run_helm(helm: str, *arguments: str, values: Values | None = None) -> subprocess.CompletedProcess[str]:
     """Run Helm with values on its standard input."""
     flags = ("--values", "-") if values is not None else ()
+    # Less frequent garbage collection saves a third of the time.
+    env = os.environ | {"GOGC": "400"}
     return subprocess.run(
-        [helm, *arguments, *flags], input=json.dumps(values), capture_output=True, text=True, check=False, timeout=60
+        [helm, *arguments, *flags],
+        env=env,
+        input=json.dumps(values),
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
     )
 
 

@@ -29,7 +29,8 @@ def differences(applied: Any, stored: Any, path: str = "") -> Iterator[str]:
 def assert_stored_unchanged(cluster: Kubernetes, objects: list[Object], manager: str) -> None:
     """Assert that a server-side dry run preserves every field and adds nothing to policy objects."""
     options = ("--server-side", f"--field-manager={manager}", "--dry-run=server", "--force-conflicts", "-o", "json")
-    output = cluster.kubectl("apply", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
+    # The server refuses unknown fields by itself. kubectl would parse the OpenAPI documents first, which is slow.
+    output = cluster.kubectl("apply", "--validate=false", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
     stored = {(obj["kind"], obj["metadata"]["name"]): obj for obj in json.loads(output)["items"]}
     changes = {
         f"{applied['kind']}/{applied['metadata']['name']}": list(

@@ -47,7 +47,9 @@ class Installation:
         """Install or upgrade the release with these overrides. Raise if Helm fails."""
         flags = ("--kubeconfig", str(self.namespace.cluster.kubeconfig), "--namespace", self.namespace.name)
         all_values = merged(self.values, values)
-        result = run_helm(self.helm, "upgrade", "--install", "engine", str(chart), *flags, values=all_values)
+        # Helm's own validation would triple its time, and the server validates the objects anyway.
+        command = ("upgrade", "--install", "--disable-openapi-validation")
+        result = run_helm(self.helm, *command, "engine", str(chart), *flags, values=all_values)
         if result.returncode != 0:
             raise KubectlError(result.stderr)
 

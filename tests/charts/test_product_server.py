@@ -41,7 +41,7 @@ KINDS = (
 )
 VERBS = ("get", "list", "watch", "create", "patch", "update", "delete", "deletecollection", "escalate", "bind")
 POLICY_MESSAGE = "namespaces of engine clusters only"
-SERVER_SIDE = ("--server-side", "--field-manager=flowplane", "--force-conflicts", "-f", "-")
+SERVER_SIDE = ("--server-side", "--validate=false", "--field-manager=flowplane", "--force-conflicts", "-f", "-")
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ def definitions(kubernetes: Kubernetes) -> Iterator[None]:
     """Install any missing third-party CRDs, and delete those afterwards."""
     installed = []
     for file in sorted(provide(locate().cache).iterdir()):
-        name = yaml.safe_load(file.read_text())["metadata"]["name"]
+        name = yaml.load(file.read_text(), Loader=yaml.CSafeLoader)["metadata"]["name"]
         if not kubernetes.succeeds("get", "customresourcedefinition", name):
             kubernetes.kubectl("create", "-f", str(file))
             installed.append(name)
