@@ -29,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
-.PHONY: docs docs-serve testbed-build chaos-kills chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
+.PHONY: docs docs-serve testbed-build chaos-kills chaos-cases chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
 
@@ -182,10 +182,14 @@ chaos-engine: setup-faults setup-servers ## Check the engine under random faults
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
 chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
-	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-nodes chaos-releases chaos-waves
+	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
 
 chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
+
+chaos-cases: setup-development
+	$(PYTEST) -m chaos tests/config/test_installation.py tests/provisioning/test_poison.py \
+		tests/provisioning/test_protocol_model.py $(ARGS)
 
 chaos-nodes: setup-development
 	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py \

@@ -1,8 +1,23 @@
-"""Seeds for generated cases."""
+"""Parameters for tests that repeat one guarantee over many cases."""
 
 import pytest
 
+CHAOS = pytest.mark.chaos
+
 
 def seeds(count):
-    """Return parameters of which `make test` runs the first tenth, and `make test-product` the others."""
-    return [pytest.param(seed, marks=() if seed * 10 < count else pytest.mark.product) for seed in range(count)]
+    """Return seeds of which `make test` runs the first tenth, CI the first third, and `make chaos` the others."""
+    return [
+        pytest.param(seed, marks=() if seed * 10 < count else pytest.mark.product if seed * 3 < count else CHAOS)
+        for seed in range(count)
+    ]
+
+
+def sample(cases, *, in_ci):
+    """Return the cases as parameters. Those that are not `in_ci` are left to `make chaos`."""
+    cases = list(cases)
+    assert set(in_ci) <= set(cases)
+    return [
+        pytest.param(*(case if isinstance(case, tuple) else (case,)), marks=() if case in in_ci else CHAOS)
+        for case in cases
+    ]

@@ -52,7 +52,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
 }
 
 # With and without query scoping.
-FILTERS = ("scoped", "unscoped")
+FILTERS = ("scoped", pytest.param("unscoped", marks=pytest.mark.product))
 
 
 @pytest.fixture(params=FILTERS)
@@ -127,6 +127,7 @@ def test_console_hides_objects_of_other_organizations(
     assert fingerprint_rows(resources.owner.organization) == before
 
 
+@pytest.mark.product
 def test_lists_exclude_other_organizations(
     resources: TenantResources,
     charlie: Person,
@@ -142,6 +143,7 @@ def test_lists_exclude_other_organizations(
             assert not leaked_values(response, resources), f"{route.pattern} shows {leaked_values(response, resources)}"
 
 
+@pytest.mark.product
 def test_token_cannot_access_other_organizations(
     resources: TenantResources, charlie: Person, bearer: Callable[..., APIClient]
 ) -> None:
@@ -183,6 +185,7 @@ def test_foreign_credential_is_not_found_under_own_cluster(
                 assert call(client, method, address, {}).status_code == 404, (method, route.pattern)
 
 
+@pytest.mark.product
 def test_anonymous_requests_are_rejected(resources: TenantResources, anonymous: APIClient, client: WebClient) -> None:
     for route in with_parameters("/"):
         ids = resources.ids_for(route.pattern)
@@ -193,6 +196,7 @@ def test_anonymous_requests_are_rejected(resources: TenantResources, anonymous: 
             assert not leaked_values(response, resources)
 
 
+@pytest.mark.product
 def test_the_operator_site_is_closed_to_customers(
     resources: TenantResources, alice: Person, browser: Callable[[Person], WebClient]
 ) -> None:
@@ -216,6 +220,7 @@ def leaked_values(response: Any, tenant: TenantResources) -> set[str]:
     return {value for value in tenant.private_values if value in text}
 
 
+@pytest.mark.product
 def test_user_without_an_organization_has_no_access(
     resources: TenantResources, api: Callable[[Person], APIClient], region: FakeRegion
 ) -> None:

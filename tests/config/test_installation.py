@@ -27,6 +27,7 @@ from config.recovery.database_server import PROCESSES
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.supervision import SKIP_CHECKS
+from engine.tests.seeds import sample
 from tests.config.postgres import provide_newer_programs
 from tests.e2e.canaries import encodings_of
 from tools.bench.seed_installation import fill
@@ -71,7 +72,7 @@ class Installation:
 
     def start(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> subprocess.Popen[str]:
         """Start a management command. tests/embedded/test_backups.py runs backup and restore with Django's checks."""
-        flags = [SKIP_CHECKS] if arguments[0] in ("installation_backup", "installation_restore") else []
+        flags = [SKIP_CHECKS] if arguments[0] in ("installation_backup", "installation_restore", "migrate") else []
         return subprocess.Popen(
             [sys.executable, "manage.py", *map(str, arguments), *flags],
             cwd=CHECKOUT,
@@ -459,7 +460,10 @@ def test_full_disk_is_reported_and_leaves_no_file(installation: Installation) ->
 # --- Successful restores ---
 
 
-def test_restore_recovers_rows_schema_and_grants(installation: Installation, saved: Path, reset_database: None) -> None:
+def test_restore_recovers_rows_schema_and_grants_and_marks_them_stale(
+    installation: Installation, saved: Path, reset_database: None
+) -> None:
+    assert installation.pause_state() == [([""], False)]
     state, schema, clusters = installation.checksums(), installation.schema(), installation.clusters()
     grants = installation.query(
         "SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'"
@@ -473,6 +477,9 @@ def test_restore_recovers_rows_schema_and_grants(installation: Installation, sav
 
     result = installation.run(*installation.restore_arguments(saved))
     assert result.status == 0, result.output
+    assert "nothing is deleted in any region" in result.output
+    assert "“Installations” at /operator/" in result.output
+    assert installation.pause_state() == [(["set_back"], True)]
 
     now = installation.checksums()
     assert {table for table in state if now[table] != state[table]} == CHANGED_TABLES
@@ -493,28 +500,7 @@ def test_restore_recovers_rows_schema_and_grants(installation: Installation, sav
     assert 0 <= changes["age_seconds"][1] < 3600
 
 
-def test_restore_marks_the_database_stale_and_a_restore_test_does_not(
-    installation: Installation, saved: Path, reset_database: None
-) -> None:
-    assert installation.pause_state() == [([""], False)]
-    result = installation.run(*installation.restore_arguments(saved, "--rehearse"))
-    assert result.status == 0, result.output
-    assert "“Installations” at /operator/" not in result.output
-    assert installation.pause_state() == [([""], False)]
-
-    result = installation.run(*installation.restore_arguments(saved))
-    assert result.status == 0, result.output
-    assert "nothing is deleted in any region" in result.output
-    assert "“Installations” at /operator/" in result.output
-    assert installation.pause_state() == [(["set_back"], True)]
-    (previous,) = [name for name in installation.databases() if "_replaced_" in name]
-    assert installation.pause_state(previous) == [([""], False)]
-
-
-def test_tenant_isolation_works_in_a_restored_database(
-    installation: Installation, saved: Path, reset_database: None
-) -> None:
-    assert installation.run(*installation.restore_arguments(saved)).status == 0
+def assert_tenants_are_isolated(installation: Installation) -> None:
     owned = [
         table
         for (table,) in installation.query(
@@ -537,11 +523,14 @@ def test_tenant_isolation_works_in_a_restored_database(
     assert installation.query("SELECT count(*) FROM provisioning_cluster", role="flowplane_system") == [(CLUSTERS,)]
 
 
-def test_the_product_works_on_a_restored_database(
+def test_the_product_and_tenant_isolation_work_on_a_restored_database(
     installation: Installation, saved: Path, reset_database: None
 ) -> None:
     """The token-signing keys decrypt, sequences continue, and the catalogue is complete."""
     assert installation.run(*installation.restore_arguments(saved)).status == 0
+    (previous,) = [name for name in installation.databases() if "_replaced_" in name]
+    assert installation.pause_state(previous) == [([""], False)]
+    assert_tenants_are_isolated(installation)
     script = (
         "from tenants import tokens; from tenants.models import SigningKey;"
         "from django.contrib.auth.models import Group;"
@@ -615,7 +604,7 @@ def test_wrong_private_key_changes_nothing(
     assert "it was encrypted for another key" in result.output
 
 
-@pytest.mark.parametrize("share", [0.0005, 0.5, 0.999])
+@pytest.mark.parametrize("share", sample([0.0005, 0.5, 0.999], in_ci=[0.999]))
 def test_truncated_backup_changes_nothing(
     installation: Installation, saved: Path, unchanged_database: Any, tmp_path: Path, share: float
 ) -> None:
@@ -803,6 +792,8 @@ def test_restore_test_runs_alongside_the_product_and_is_audited(installation: In
         result = installation.run(*installation.restore_arguments(saved, "--rehearse"))
         assert result.status == 0, result.output
         assert "Restore test passed and cleaned up" in result.output
+        assert "“Installations” at /operator/" not in result.output
+        assert installation.pause_state() == [([""], False)]
         assert worker.execute("SELECT 1").fetchone() == (1,)
     assert installation.databases() == {"flowplane"}
     ((target, seconds),) = installation.query(
@@ -911,7 +902,7 @@ def wait_for_disconnect(monitor: psycopg.Connection[Any]) -> None:
         time.sleep(0.05)
 
 
-@pytest.mark.parametrize("later_seconds", [0, 0.2])
+@pytest.mark.parametrize("later_seconds", sample([0, 0.2], in_ci=[0]))
 def test_a_killed_backup_leaves_no_archive_and_the_next_one_works(
     installation: Installation, later_seconds: float
 ) -> None:
@@ -957,7 +948,7 @@ def restore_stages(installation: Installation, monitor: psycopg.Connection[Any])
     }
 
 
-@pytest.mark.parametrize("stage", ["created", "loading", "loaded", "finished", "swapped"])
+@pytest.mark.parametrize("stage", sample(["created", "loading", "loaded", "finished", "swapped"], in_ci=["loading"]))
 def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
     installation: Installation, saved: Path, reset_database: None, stage: str
 ) -> None:

@@ -22,6 +22,7 @@ from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
 from tests.config.archives import exhaust, make_manifest
 from tools.scratch import free_ports
+from tools.testbench import copy_migrated_database
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -102,6 +103,7 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
     laptop: Laptop, folder: Path
 ) -> None:
     archive, identity = folder / "one.age", folder / "identity"
+    copy_migrated_database(laptop.home)
     with laptop.running_demo() as supervisor, engine(laptop.home) as engine_process:
         laptop.add("Kept")
         before = {name: supervisor.pid_of(name) for name in (*PRODUCT, "postgres", "redis")}

@@ -17,6 +17,7 @@ from django.db import connection
 from pytest_django.plugin import DjangoDbBlocker
 
 from common.errors import Permanent
+from engine.tests.seeds import sample
 from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
@@ -170,6 +171,23 @@ SCENARIOS = [
     Scenario("delete a former engine's data", from_former(delete_former_data, is_stopped=True)),
     Scenario("repair drift before a change", request_change_with_drift),
 ]
+# These have every action between them. Crashes in the others are left to `make chaos`.
+CRASHED_IN_CI = [
+    scenario
+    for scenario in SCENARIOS
+    if scenario.name
+    in {
+        "create",
+        "remove a node",
+        "rolled-back upgrade",
+        "restore a backup",
+        "drill",
+        "delete",
+        "stop a former engine",
+        "delete a former engine's data",
+        "repair drift before a change",
+    }
+]
 
 
 @pytest.fixture
@@ -262,7 +280,7 @@ def run_baseline(make_harness: Callable[[], Harness], scenario: Scenario) -> Bas
     return BASELINES[scenario.name]
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
+@pytest.mark.parametrize("scenario", sample(SCENARIOS, in_ci=CRASHED_IN_CI), ids=lambda scenario: scenario.name)
 def test_a_worker_crash_at_any_point_does_not_change_the_outcome(
     make_harness: Callable[[], Harness], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
@@ -293,7 +311,7 @@ def kill_points(results: list[ReconcileResult], number: int, *, everywhere: bool
 
 
 def test_the_scenarios_cover_every_planner_action(make_harness: Callable[[], Harness]) -> None:
-    done = set().union(*(run_baseline(make_harness, scenario).actions for scenario in SCENARIOS))
+    done = set().union(*(run_baseline(make_harness, scenario).actions for scenario in CRASHED_IN_CI))
     assert set(get_args(planner.Action)) - {Wait} <= done
 
 

@@ -14,6 +14,7 @@ import pytest
 from django.db import OperationalError, connection
 from django.db.models.functions import Now
 
+from engine.tests.seeds import sample
 from provisioning import executor, reconciler, services, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.enums import OPEN_STATES, OperationState
@@ -69,7 +70,7 @@ def workers(shared: SharedRegion, log: Path) -> Iterator[Workers]:
 
 
 @pytest.mark.timeout((MAX_WORKER_CRASHES + 1) * TIMEOUT_SECONDS + 60)
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSEGV])
+@pytest.mark.parametrize("number", sample([signal.SIGKILL, signal.SIGSEGV], in_ci=[signal.SIGKILL]))
 def test_a_cluster_is_quarantined_after_crashing_three_workers(
     committed: Person, shared: SharedRegion, workers: Workers, log: Path, number: signal.Signals
 ) -> None:

@@ -55,7 +55,7 @@ def test_two_workers_that_crash_or_stall_at_any_point() -> None:
     assert (len(explored.steps), sum(map(len, explored.steps.values()))) == (38_306, 194_006)
 
 
-@pytest.mark.faults
+@pytest.mark.chaos
 def test_three_workers_and_a_newer_change() -> None:
     explored = explore(State(workers=THREE, crashes_left=0), RULES)
     require_sound(explored)

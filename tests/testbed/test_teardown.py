@@ -52,7 +52,7 @@ def home() -> Iterator[Path]:
 
 
 @pytest.mark.parametrize(
-    ("tier", "is_killed"), [("all", False), ("node", True), pytest.param("control", True, marks=pytest.mark.chaos)]
+    ("tier", "is_killed"), [("all", False), ("control", True), pytest.param("node", True, marks=pytest.mark.chaos)]
 )
 def test_a_testbed_leaves_nothing_behind(home: Path, tier: str, is_killed: bool) -> None:
     group = Bed(home).control_group

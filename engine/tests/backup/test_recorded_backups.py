@@ -13,7 +13,9 @@ from tests.view.client import ViewClient
 from tests.view.settings import read_files, read_settings
 
 
-@pytest.mark.parametrize("version", range(1, BACKUP_FORMAT + 1))
+@pytest.mark.parametrize(
+    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, BACKUP_FORMAT)), BACKUP_FORMAT]
+)
 def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
     assert f"| {version} | `{FIRST_COMMITS[version]}` |" in (ROOT.parent / "docs/admin/engine.md").read_text()
     with tarfile.open(archive_of(version)) as archive:

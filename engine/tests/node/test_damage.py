@@ -5,12 +5,14 @@ import shutil
 import signal
 import subprocess
 import sys
+from itertools import product
 
 import grpc
 import pytest
 from flowplane_engine.storage.layout import FORMAT
 from tests.dmn.build import DISCOUNT
 from tests.node.process import ROOT, run_command
+from tests.seeds import sample
 
 pytestmark = pytest.mark.faults
 
@@ -61,11 +63,15 @@ def kill_node(node):
     server.wait(30)
 
 
-@pytest.mark.parametrize("count", [1, 3])
+SNAPSHOT_DAMAGE = {
+    "state": lambda file: flip(file, -40),
+    "format": lambda file: flip(file, 9),
+    "empty": lambda file: file.write_bytes(b""),
+}
+
+
 @pytest.mark.parametrize(
-    "damage",
-    [lambda file: flip(file, -40), lambda file: flip(file, 9), lambda file: file.write_bytes(b"")],
-    ids=["in the state", "in the number of the format", "empty"],
+    ("damage", "count"), sample(product(SNAPSHOT_DAMAGE, [1, 3]), in_ci=[("state", 3), ("format", 1), ("empty", 1)])
 )
 def test_a_damaged_snapshot_is_recovered_from_the_log(node, damage, count):
     node.deploy()
@@ -75,7 +81,7 @@ def test_a_damaged_snapshot_is_recovered_from_the_log(node, damage, count):
         node.request("/snapshot", "POST")
     node.stop()
     newest = snapshots(node)[-1]
-    damage(newest)
+    SNAPSHOT_DAMAGE[damage](newest)
 
     node.start()
 
@@ -100,8 +106,13 @@ def test_a_truncated_log_without_an_intact_snapshot_is_refused(node):
     assert node.waiting_instances() == keys
 
 
-@pytest.mark.parametrize("end", [crash, kill_node])
-@pytest.mark.parametrize("damage", [flip_record, cut_in_record])
+@pytest.mark.parametrize(
+    ("damage", "end"),
+    sample(
+        product([flip_record, cut_in_record], [crash, kill_node]),
+        in_ci=[(flip_record, kill_node), (cut_in_record, crash)],
+    ),
+)
 def test_a_damaged_log_is_refused_untouched_and_can_be_salvaged(node, damage, end):
     node.deploy()
     kept, lost = create(node, 1, 2), create(node, 3, 4)
@@ -192,7 +203,10 @@ def test_a_node_that_finds_its_log_damaged_while_it_runs_saves_its_memory(node):
     assert node.waiting_instances() >= keys
 
 
-@pytest.mark.parametrize("point", ["log-copied", "snapshot-published", "record-encoded", "append-confirmed"])
+@pytest.mark.parametrize(
+    "point",
+    sample(["log-copied", "snapshot-published", "record-encoded", "append-confirmed"], in_ci=["snapshot-published"]),
+)
 def test_a_salvage_that_is_killed_can_be_repeated(node, tmp_path, point):
     node.deploy()
     keys = create(node, 1)

@@ -6,6 +6,7 @@ from tests.bpmn.build import end, process, script_task, service_task
 from tests.bpmn.build import start as start_event
 from tests.node.killing import COMMIT_POINTS, SNAPSHOT_POINTS, START_POINTS
 from tests.node.process import NodeProcess
+from tests.seeds import sample
 
 pytestmark = pytest.mark.faults
 
@@ -26,7 +27,7 @@ def start(node, point, victim, trigger):
     node.start("-m", "tests.node.killing", point, victim, str(trigger))
 
 
-@pytest.mark.parametrize("point", COMMIT_POINTS)
+@pytest.mark.parametrize("point", sample(COMMIT_POINTS, in_ci=["command-in-memory", "append-sent", "callers-answered"]))
 def test_a_node_killed_during_a_commit(node, trigger, point):
     start(node, point, "node", trigger)
     node.deploy()
@@ -47,7 +48,7 @@ def test_a_node_killed_during_a_commit(node, trigger, point):
     assert len(found) in ({4} if is_on_disk else {3, 4} if point == "append-sent" else {3})
 
 
-@pytest.mark.parametrize("point", COMMIT_POINTS)
+@pytest.mark.parametrize("point", sample(COMMIT_POINTS, in_ci=["append-started", "append-sent", "append-answered"]))
 def test_a_log_server_killed_during_a_commit(node, trigger, point):
     start(node, point, "log", trigger)
     node.deploy()
@@ -83,7 +84,7 @@ def test_a_node_killed_in_the_middle_of_a_batch_that_takes_several_records(node,
 
 
 @pytest.mark.parametrize("victim", ["node", "log"])
-@pytest.mark.parametrize("point", SNAPSHOT_POINTS)
+@pytest.mark.parametrize("point", sample(SNAPSHOT_POINTS, in_ci=["snapshot-written", "before-truncation"]))
 def test_a_kill_while_a_snapshot_is_taken(node, trigger, point, victim):
     start(node, point, victim, trigger)
     node.deploy()
@@ -108,7 +109,7 @@ def test_a_kill_while_a_snapshot_is_taken(node, trigger, point, victim):
 
 
 @pytest.mark.parametrize("victim", ["node", "log"])
-@pytest.mark.parametrize("point", START_POINTS)
+@pytest.mark.parametrize("point", sample(START_POINTS, in_ci=["log-copied"]))
 def test_a_kill_during_the_start(node, trigger, point, victim):
     node.start()
     node.deploy()

@@ -120,6 +120,7 @@ def test_stopping_or_deleting_a_missing_cluster_succeeds(harness: Harness) -> No
         assert with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
+@pytest.mark.product
 def test_one_node_serves_several_partitions_and_restores_them(harness: Harness) -> None:
     with new_cluster(harness, size=replace(SMALL, partitions=3)) as desired:
         assert fill(harness, desired).healthy_partitions == 3
@@ -327,6 +328,7 @@ def test_a_backup_is_restored_in_place_and_rolled_back(harness: Harness, cluster
     assert waiting(harness, cluster) == latest
 
 
+@pytest.mark.product
 def test_usage_tells_new_instances_from_inherited_ones(harness: Harness, cluster: DesiredCluster) -> None:
     def read_usage() -> tuple[int, int, int] | None:
         usage = with_retries(harness.backend.read_usage, cluster.cluster_id, 0)
@@ -380,6 +382,7 @@ def test_a_failed_restore_leaves_the_engine_serving(harness: Harness, shared: De
     assert (find_nodes(shared), waiting(harness, shared)) == (nodes, {1, 2})
 
 
+@pytest.mark.product
 def test_a_clone_starts_from_its_backup_and_never_empty(harness: Harness, shared: DesiredCluster) -> None:
     with new_cluster(harness, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
         failed = reach(harness, clone, lambda observed: observed.data is TaskState.FAILED)
@@ -394,6 +397,7 @@ def test_a_clone_starts_from_its_backup_and_never_empty(harness: Harness, shared
     assert waiting(harness, shared) == {1, 2}
 
 
+@pytest.mark.product
 def test_lost_data_is_not_replaced_by_the_source_backup(harness: Harness, shared: DesiredCluster) -> None:
     with new_cluster(harness, data=DesiredData(1, back_up(harness, shared, 3))) as clone:
         reconcile_fully(harness, clone)
@@ -408,6 +412,7 @@ def test_lost_data_is_not_replaced_by_the_source_backup(harness: Harness, shared
                 harness.backend.start(clone, clone.node_ids, fencing_token=harness.next_token())
 
 
+@pytest.mark.product
 def test_deleting_a_backup_keeps_the_others(harness: Harness, shared: DesiredCluster) -> None:
     dropped, kept = back_up(harness, shared, 2), back_up(harness, shared, 20)
     # A worker that missed the backup's completion repeats the request.
@@ -431,6 +436,7 @@ def test_deleting_a_backup_keeps_the_others(harness: Harness, shared: DesiredClu
         )
 
 
+@pytest.mark.product
 def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     restored = replace(cluster, data=DesiredData(1, back_up(harness, cluster, 1)))
@@ -448,6 +454,7 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, clu
 # --- upgrades ---
 
 
+@pytest.mark.product
 def test_instances_survive_an_upgrade_a_rollback_and_a_downgrade(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     upgraded = replace(cluster, release=NEXT)
@@ -468,6 +475,7 @@ def test_instances_survive_an_upgrade_a_rollback_and_a_downgrade(harness: Harnes
         assert engine.complete_waiting() == {1, 2, 3, 4}
 
 
+@pytest.mark.product
 def test_a_release_that_never_starts_is_rolled_back(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     broken = replace(cluster, release=BROKEN)
