@@ -10,7 +10,6 @@ from enum import Enum, StrEnum, auto
 from math import ceil
 from uuid import UUID
 
-from provisioning.conditions import ARCHIVE_FAILING
 from provisioning.domain.enums import Condition, ConditionStatus, Stage
 
 # From `REST` on, each region has a wave.
@@ -79,6 +78,7 @@ class EngineSigns:
     available: Condition | None
     last_exit_at: datetime | None = None
     has_failed_commands: bool = False
+    is_archive_failing: bool = False
 
 
 def assign_waves(clusters: Sequence[WaveCandidate]) -> dict[UUID, int]:
@@ -127,7 +127,7 @@ def find_failure(signs: EngineSigns, *, since: datetime, now: datetime) -> str:
     if signs.available.status is ConditionStatus.FALSE:
         lost_at = max(datetime.fromisoformat(signs.available.last_transition_at), since)
         return "It has been unavailable for a minute." if now - lost_at >= MAX_UNAVAILABLE else ""
-    return "Its log is not being archived." if signs.available.reason == ARCHIVE_FAILING else ""
+    return "Its log is not being archived." if signs.is_archive_failing else ""
 
 
 def must_stop(counts: Mapping[int, Counter[str]]) -> bool:

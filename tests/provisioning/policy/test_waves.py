@@ -17,9 +17,9 @@ def clusters(count, stage="prod", region="east", size="small", release="1.0.0", 
     return [WaveCandidate(uuid4(), uuid4(), region, size, release, stage, **flags) for _ in range(count)]
 
 
-def available(status, minutes, reason=""):
+def available(status, minutes):
     since = (NOW - minutes * MINUTE).isoformat()
-    return Condition(ConditionType.AVAILABLE, ConditionStatus(status), reason, last_transition_at=since)
+    return Condition(ConditionType.AVAILABLE, ConditionStatus(status), "", last_transition_at=since)
 
 
 def test_the_sample_has_every_size_and_the_smallest_region_comes_next():
@@ -47,7 +47,7 @@ def test_the_rehearsal_prefers_existing_backups_and_covers_each_release():
         (EngineSigns(available("False", 1)), True),
         (EngineSigns(available("False", 0.9)), False),
         (EngineSigns(available("Unknown", 5)), False),
-        (EngineSigns(available("True", 5, "ArchiveFailing")), True),
+        (EngineSigns(available("True", 5), is_archive_failing=True), True),
     ],
 )
 def test_failures(signs, is_failure):

@@ -127,6 +127,7 @@ def _judge_upgraded(row: _Row, now: datetime) -> _Verdict:
         available if should_serve else None,
         row.last_exit_at and datetime.fromisoformat(row.last_exit_at),
         has_failed_commands=_count_failures(row) not in (0, row.known_failures),
+        is_archive_failing=available is not None and available.reason == conditions.ARCHIVE_FAILING,
     )
     if failure := find_failure(signs, since=row.since, now=now):
         return MemberStatus.FAILED, failure
