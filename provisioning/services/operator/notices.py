@@ -51,14 +51,14 @@ def draft_notice(*, actor: Actor, **fields: Any) -> Announcement:
     """Create a notice that only operators see."""
     actor.require_role(*_ROLES)
     row = Announcement(is_draft=True)
-    return _save(actor, row, "operator.announcement.added", apply_fields(row, fields))
+    return _save_and_record(actor, row, "operator.announcement.added", apply_fields(row, fields))
 
 
 @transaction.atomic
 def change_notice(*, actor: Actor, notice_id: UUID, **fields: Any) -> Announcement:
     """Edit a draft, or correct a published notice without mail."""
     row = _lock(actor, notice_id)
-    return _save(actor, row, "operator.announcement.changed", apply_fields(row, fields))
+    return _save_and_record(actor, row, "operator.announcement.changed", apply_fields(row, fields))
 
 
 @transaction.atomic
@@ -71,7 +71,7 @@ def publish_notice(*, actor: Actor, notice_id: UUID, sends_mail: bool = True) ->
     row.starts_at = row.starts_at or min(now, row.ends_at or now)
     row.mailings += sends_mail
     changes = {"text": (None, row.text), "regions": (None, row.regions), "sends_mail": (None, sends_mail)}
-    return _save(actor, row, "operator.announcement.published", changes)
+    return _save_and_record(actor, row, "operator.announcement.published", changes)
 
 
 @transaction.atomic
@@ -92,7 +92,7 @@ def post_update(
         row.starts_at, row.ends_at = min(now, row.starts_at or now), min(now, row.ends_at or now)
     row.mailings += sends_mail
     changes = {"text": (None, text), "ends_notice": (None, ends_notice), "sends_mail": (None, sends_mail)}
-    return _save(actor, row, "operator.announcement.updated", changes)
+    return _save_and_record(actor, row, "operator.announcement.updated", changes)
 
 
 @transaction.atomic
@@ -102,7 +102,7 @@ def correct_update(*, actor: Actor, notice_id: UUID, update_id: UUID, text: str 
     update = find_update(row, update_id)
     before, update["text"] = update["text"], text and clean_line(text, field="text", max_length=MAX_UPDATE_LENGTH)
     row.updates = [it for it in row.updates if it["text"]]
-    return _save(actor, row, "operator.announcement.changed", {"update": (before, update["text"])})
+    return _save_and_record(actor, row, "operator.announcement.changed", {"update": (before, update["text"])})
 
 
 @transaction.atomic
@@ -131,7 +131,7 @@ def _lock(actor: Actor, notice_id: UUID) -> Announcement:
     return row
 
 
-def _save(actor: Actor, row: Announcement, action: str, changes: audit.Changes) -> Announcement:
+def _save_and_record(actor: Actor, row: Announcement, action: str, changes: audit.Changes) -> Announcement:
     row.is_automatic, row.changed_at = False, database_now()
     row.save()
     audit.record(actor, action=action, target=row, changes=changes)
