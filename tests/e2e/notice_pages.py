@@ -24,6 +24,10 @@ def check_notice_pages(operator, checker):
     def is_shown(path, text):
         return text in page.request.get(f"{operator.public_url}{path}").text() or None
 
+    def is_web_operational():
+        components = page.request.get(f"{operator.public_url}/status.json").json()["components"]
+        return {"console", "tokens"} <= {it["id"] for it in components if it["state"] == "operational"} or None
+
     page = operator.page
     operator.open("/operator/provisioning/announcement/add/")
     page.get_by_label("Kind").select_option("disruption")
@@ -38,8 +42,7 @@ def check_notice_pages(operator, checker):
     page.get_by_role("button", name="Publish notice").click()
     wait_for(lambda: is_shown(f"/mailbox?to={operator.email}", "Backups are slow."), seconds=60, what="The mail")
     wait_for(lambda: is_shown("/status", "Backups are slow."), seconds=60, what="The public notice")
-    is_measured = '"Token service", "state": "operational"'
-    wait_for(lambda: is_shown("/status.json", is_measured), seconds=120, what="A measurement")
+    wait_for(is_web_operational, seconds=120, what="A measurement")
     operator.open("/status")
     checker.check()
     expect(page.locator(".component .health").first).to_have_text("Operational")
