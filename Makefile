@@ -27,7 +27,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
-.PHONY: contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: chaos-moves drill-region contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
 .PHONY: docs docs-serve testbed-build chaos-kills chaos-cases chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
@@ -182,7 +182,7 @@ chaos-engine: setup-faults setup-servers ## Check the engine under random faults
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
 chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
-	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
+	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
 
 chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
@@ -206,6 +206,12 @@ chaos-samples: setup-servers ## Install each client of the Connect page and run 
 
 chaos-product: setup-development
 	$(BIN)/python -m tools.bench.chaos $(if $(SEED),--seed $(SEED))
+
+chaos-moves: setup-development ## Move clusters between regions under load, with a crash at each step
+	$(PYTEST) -s -m chaos tests/e2e/test_moves.py $(ARGS)
+
+drill-region: setup-development ## Lose a region under load, and measure its recovery (N=20: clusters; 5 minutes)
+	@$(BIN)/python -m tools.bench.region_drill $(if $(N),--clusters $(N))
 
 static-stability: setup-development ## Test engines with the control plane stopped for half an hour, under load
 	$(PYTEST) -s --off-seconds 1800 tests/e2e/test_static_stability.py

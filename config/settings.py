@@ -287,6 +287,7 @@ ENGINE_MEMORY_MIB = env.optional_number("ENGINE_MEMORY_MB")
 # Each Kubernetes region has a kubeconfig and chart values, in files named after its slug. Without a kubeconfig folder,
 # Flowplane runs inside the only such region and uses its pod's service account.
 KUBECONFIG_DIR = Path(folder) if (folder := env.text("KUBECONFIG_DIR", "")) else None
+DNS_KUBECONFIG = Path(file) if (file := env.text("DNS_KUBECONFIG", "")) else None
 REGION_VALUES_DIR = Path(folder) if (folder := env.text("REGION_VALUES_DIR", "")) else None
 CHART = Path(env.text("CHART", str(Path(__file__).resolve().parent.parent / "charts" / "engine-cluster")))
 HELM = env.text("HELM", "helm")

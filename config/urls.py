@@ -7,11 +7,13 @@ from django.urls import include, path
 
 from billing.api.events import stripe_event
 from config.monitoring import health, metrics
+from provisioning.api.moves import placement
 
 urlpatterns = [
     path("healthz", health.healthz, name="healthz"),
     path("readyz", health.readyz, name="readyz"),
     path("metrics", metrics.metrics, name="metrics"),
+    path("placement", placement, name="placement"),
     path("api/v1/", include("config.web.api_urls")),
     path("", include("tenants.api.token_urls")),
     path("stripe/events", stripe_event, name="stripe_event"),

@@ -21,6 +21,7 @@ _PRIMARY, _DANGER = "main", "danger"
 # Change -> element id, label, URL name and style, in the order of the page.
 _CLUSTER_BUTTONS = {
     Change.START_NEW_ENGINE: ("act-new-engine", "Start on the new engine", "cluster_start-on-new-engine", _PRIMARY),
+    Change.RECOVER: ("act-recover", "Recover", "cluster_recover", _PRIMARY),
     Change.RESUME: ("act-resume", "Resume", "cluster_resume", _PRIMARY),
     Change.UNDO_DELETION: ("act-restore", "Undo deletion", "cluster_restore", _PRIMARY),
     Change.UPGRADE: ("act-upgrade", "Upgrade", "cluster_upgrade", _PRIMARY),

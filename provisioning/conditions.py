@@ -145,6 +145,8 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
     """Return whether the engine serves clients. `UpToDate` reports whether it matches the desired state."""
     if desired.lifecycle is not Lifecycle.RUNNING:
         return ConditionStatus.FALSE, _camel_case(desired.lifecycle), message
+    if observed.sealed_for:
+        return ConditionStatus.FALSE, "Moving", "The engine pauses for a move to another region."
     if not observed.available:
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
     if observed.client_failure:

@@ -274,6 +274,12 @@ class ResizeFailed(Permanent):
     code = "resize_failed"
 
 
+class MoveFailed(Permanent):
+    """The cluster could not be taken to the other region."""
+
+    code = "move_failed"
+
+
 class ReleaseUnavailable(Permanent):
     """The region does not have this release of the engine, and cannot get it."""
 

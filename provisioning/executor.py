@@ -5,19 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import cache
+from pathlib import Path
 from typing import Any, assert_never
 
 from django.conf import settings
 from django.utils.module_loading import import_string
 
 from common.errors import Temporary
-from provisioning.backends.base import ClusterBackend
+from provisioning.backends.base import ClusterBackend, DnsRecords
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import DesiredCluster
+from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
     DeleteFormerData,
@@ -28,6 +30,7 @@ from provisioning.planner import (
     RepairDrift,
     RestoreData,
     RetireNodes,
+    SetSeal,
     StartEngine,
     StopEngine,
     StopFormerEngine,
@@ -48,9 +51,16 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
             memory_budget_mib=settings.ENGINE_MEMORY_MIB,
             log_server_program=settings.ENGINE_LOG_SERVER_PROGRAM,
             private_networks=tuple(map(str, settings.ENGINE_PRIVATE_NETWORKS)),
+            machine_home=settings.HOME_DIR,
+            list_client_ports=_list_local_client_ports,
             store=store_of(region_slug),
         )
     )
+
+
+def _list_local_client_ports() -> set[int]:
+    rows = Cluster.objects.live().filter(region__backend="local").only("endpoint_grpc")
+    return {row.client_port for row in rows}
 
 
 def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
@@ -124,6 +134,17 @@ def backend_of(region_slug: str, backend: str) -> ClusterBackend:
     return BACKENDS[backend](region_slug)
 
 
+@cache
+def dns_records() -> DnsRecords:
+    """Return the records of moved clusters. The import is lazy, like the backend's."""
+    records_class: Callable[[Path | None], DnsRecords] = import_string(
+        "provisioning.backends.kubernetes.dns.ExternalNameRecords"
+    )
+    if settings.DNS_KUBECONFIG is None:
+        raise Temporary("FLOWPLANE_DNS_KUBECONFIG is not set for this process.")
+    return records_class(settings.DNS_KUBECONFIG)
+
+
 class ActionResult(Enum):
     """The result of executing an action."""
 
@@ -167,7 +188,7 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
 
 
 def _start_task(
-    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious,
+    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious | SetSeal,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
@@ -179,6 +200,8 @@ def _start_task(
             backend.back_up(desired, fencing_token=fencing_token)
         case RestoreData():
             backend.restore(desired, fencing_token=fencing_token)
+        case SetSeal(node_id, number):
+            backend.set_seal(desired, node_id, number, fencing_token=fencing_token)
         case DiscardPrevious():
             backend.discard_previous(desired, fencing_token=fencing_token)
         case _:

@@ -23,6 +23,11 @@ class ClusterSettingsForm(forms.Form):
         required=False,
         help_text="A protected cluster cannot be deleted until an admin turns protection off.",
     )
+    asks_before_recovery = forms.BooleanField(
+        label="Ask before recovering it from a lost region",
+        required=False,
+        help_text="A recovery loses the latest work. Without point-in-time recovery, you are always asked.",
+    )
     generation = forms.IntegerField(widget=forms.HiddenInput)
 
 
@@ -59,6 +64,13 @@ class ResizeForm(ChoiceForm):
     def service_arguments(self) -> dict[str, Any]:
         """Pass the `plan_type` field as the service's `size` argument."""
         return {"size": super().service_arguments()["plan_type"]}
+
+
+class MoveForm(ChoiceForm):
+    """The target region of a move or recovery."""
+
+    choice_field = "region"
+    region = forms.ChoiceField(widget=forms.RadioSelect)
 
 
 class UpgradeForm(ChoiceForm):

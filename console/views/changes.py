@@ -18,6 +18,7 @@ from console.forms import (
     ConfirmForm,
     DowngradeForm,
     FormerDataForm,
+    MoveForm,
     ResizeForm,
     TypedNameForm,
     UpgradeForm,
@@ -37,6 +38,8 @@ from provisioning import policy, selectors, services
 from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
+from provisioning.selectors.moves import list_targets, target_refusal
+from provisioning.services.moves.requests import move_cluster, recover_cluster
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -149,6 +152,11 @@ def _releases(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     return [(version, version) for version in detail.upgrades]
 
 
+def _regions(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
+    regions = (region for region in list_targets() if not target_refusal(detail.row, region))
+    return [(region.pk, ", ".join([region.name, *region.labels])) for region in regions]
+
+
 def _archive_days(detail: ClusterDetail) -> dict[str, Any]:
     return {"archive_days": detail.row.archive_days or policy.DEFAULT_ARCHIVE_DAYS}
 
@@ -175,6 +183,19 @@ CHOICES = {
         Change.DOWNGRADE, services.downgrade_cluster,
         form=DowngradeForm, choices=lambda detail: [(version, version) for version in detail.downgrades],
         empty_message="No earlier release on this cluster’s channel can read its data.",
+    ),
+    "move": ChoicePage(
+        "Move to another region", "Move cluster",
+        "The cluster keeps its address, credentials, instances, history, settings and backups. Clients pause, usually "
+        "for well under a minute, and reconnect by themselves.",
+        Change.MOVE, move_cluster,
+        form=MoveForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
+    ),
+    "recover": ChoicePage(
+        "Recover in another region", "Recover cluster",
+        "The cluster starts from its newest archived time or backup, with its address, credentials and settings.",
+        Change.RECOVER, recover_cluster,
+        form=MoveForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
     ),
     "archive": ChoicePage(
         "Point-in-time recovery", "Save setting",

@@ -153,12 +153,14 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             "name": row.name,
             "stage": row.stage,
             "is_protected": row.is_protected,
+            "asks_before_recovery": not row.recovers_automatically,
             "generation": row.spec_generation,
         },
     )
     if form.is_valid():
         fields = dict(form.cleaned_data)
         generation = fields.pop("generation")
+        fields["recovers_automatically"] = not fields.pop("asks_before_recovery")
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )

@@ -14,6 +14,7 @@ from django.template.response import TemplateResponse
 from django.urls import URLPattern, path, reverse
 
 from common.errors import ControlPlaneError
+from provisioning.models import Region
 from provisioning.services.operator.actions import ACTIONS, OperatorAction, perform
 from provisioning.services.operator.run import within
 from tenants.admin.base import operator_of
@@ -45,7 +46,7 @@ def list_urls(site: admin.AdminSite) -> list[URLPattern]:
     view = site.admin_view(_action_page)
     return [
         path(
-            f"{action.model._meta.app_label}/{action.target}/<uuid:object_id>/actions/{action.name}/",
+            f"{action.model._meta.app_label}/{action.target}/<{action.id_converter}:object_id>/actions/{action.name}/",
             view,
             {"action": action},
             f"action_{action.key}",
@@ -67,7 +68,7 @@ def list_links(request: HttpRequest, row: Any) -> list[tuple[str, str]]:
     return [(title, reverse(f"admin:{name}", args=[row.pk])) for title, name in pages]
 
 
-def _action_page(request: HttpRequest, object_id: UUID, action: OperatorAction) -> HttpResponse:
+def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAction) -> HttpResponse:
     operator = operator_of(request)
     operator.require_role(*action.roles)
     row: Any = get_object_or_404(action.model, pk=object_id)
@@ -81,7 +82,7 @@ def _action_page(request: HttpRequest, object_id: UUID, action: OperatorAction) 
         "opts": row._meta,
     }
     for argument in action.arguments:
-        choices = argument.choices(within(operator, row.organization_id), row)
+        choices = argument.choices(operator if isinstance(row, Region) else within(operator, row.organization_id), row)
         form.fields[argument.name] = ChoiceField(label=argument.label, choices=[(value, value) for value in choices])
         if not choices:
             context["lacking"] = argument.label

@@ -30,7 +30,7 @@ from provisioning.monitoring.stores import describe_store
 from provisioning.monitoring.survey import load_survey
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
-from provisioning.services.losses import NOT_COPIED
+from provisioning.services.moves.draining import list_relocations
 from provisioning.services.release_checks import request_checks
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import yes_or_no
@@ -75,10 +75,11 @@ class StateFilter(admin.SimpleListFilter):
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Region]) -> QuerySet[Region]:
         """Return the regions in the selected state."""
-        active = queryset.filter(maintenance_since=None)
+        active = queryset.filter(maintenance_since=None, lost_since=None)
         by_state = {
             "silent": queryset.filter(unreachable_since__isnull=False),
             RegionState.MAINTENANCE.value: queryset.filter(maintenance_since__isnull=False),
+            RegionState.LOST.value: queryset.filter(lost_since__isnull=False),
             RegionState.DRAINING.value: active.filter(draining_since__isnull=False),
             RegionState.OPEN.value: active.filter(draining_since=None, is_open=True),
             RegionState.CLOSED.value: active.filter(draining_since=None, is_open=False),
@@ -100,14 +101,6 @@ class RegionAdmin(CatalogueAdmin):
             "{} is in maintenance. Reconciliations in progress finish within {:.0f} s; see below.",
         ),
         "end-maintenance": (regions.end_maintenance, "Maintenance of {} has ended. Waiting changes resume."),
-        "begin-draining": (
-            regions.start_draining,
-            "{} is draining and accepts no new clusters. See “Show clusters to relocate”.",
-        ),
-        "end-draining": (
-            regions.stop_draining,
-            "{} is no longer draining. It is open or closed as it was before.",
-        ),
     }
 
     def get_readonly_fields(self, request: HttpRequest, obj: Any = None) -> tuple[str, ...]:
@@ -171,7 +164,7 @@ class RegionAdmin(CatalogueAdmin):
         return render_to_string("admin/parts/room.html", {"room": region.rooms[1]}) if region.rooms else ""
 
     def run_action(self, request: HttpRequest, slug: str, name: str) -> HttpResponse:
-        """Start or end maintenance or draining."""
+        """Start or end maintenance."""
         if name not in self._ACTIONS or not Region.objects.filter(pk=slug).exists():
             raise Http404
         change, message = self._ACTIONS[name]
@@ -191,21 +184,21 @@ class RegionAdmin(CatalogueAdmin):
         return redirect("admin:provisioning_region_change", slug)
 
     def show_relocations(self, request: HttpRequest, slug: str) -> HttpResponse:
-        """List a region's clusters with instructions for moving each one."""
+        """List a region's clusters with where each would move."""
         region = Region.objects.filter(pk=slug).first()
         if region is None:
             raise Http404
         context = self.admin_site.each_context(request) | {
             "title": f"Clusters in {region.name}",
             "region": region,
-            "relocations": regions.list_relocations(region, MAX_RELOCATIONS_SHOWN),
+            "relocations": list_relocations(region, MAX_RELOCATIONS_SHOWN),
         }
         return TemplateResponse(request, "admin/provisioning/region/relocations.html", context)
 
     @admin.display(ordering="is_open")
     def state(self, region: Region) -> str:
-        """Return the region's state, with the start time of maintenance or draining."""
-        since = region.maintenance_since or region.draining_since
+        """Return the region's state, with the time at which it began."""
+        since = region.lost_since or region.maintenance_since or region.draining_since
         label = label_of(region.state)
         return f"{label} since {format_minute(since)}" if since else label
 
@@ -230,12 +223,10 @@ def _impact_of_state(before: Region, after: Region) -> Impact:
         return {
             "In maintenance": "Yes" if region.maintenance_since else "No",
             "Note to customers": region.maintenance_note or "None",
-            "Draining": "Yes" if region.draining_since else "No",
         }
 
     notes = {
         RegionState.MAINTENANCE: ["Changes and scheduled backups wait, and Flowplane restarts no engine that exits."],
-        RegionState.DRAINING: ["The console asks the owners to move their clusters by copying them.", NOT_COPIED],
     }
     old, new = describe(before), describe(after)
     differences = [(title, old[title], new[title]) for title in old if old[title] != new[title]]

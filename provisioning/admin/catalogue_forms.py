@@ -46,7 +46,7 @@ class RegionForm(AvailabilityForm):
         if self.changes("backend") and self.value_of("backend") == "local":
             self.refuse(
                 "backend",
-                "Add the single local region with `flowplane database bootstrap`, which also creates its folder.",
+                "Add a local region with `flowplane database bootstrap --local-region`, which also creates its folder.",
             )
 
 

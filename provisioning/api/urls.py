@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, closures, files, former, maintenance, sleep, views
+from provisioning.api import archives, backups, closures, files, former, maintenance, moves, sleep, views
 from provisioning.api.notices import NoticesView
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
@@ -28,6 +28,8 @@ urlpatterns = [
     path(f"{_CLUSTER}/restore", views.RestoreView.as_view(), name="cluster-restore"),
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),
+    path(f"{_CLUSTER}/move", moves.MoveView.as_view(), name="cluster-move"),
+    path(f"{_CLUSTER}/recover", moves.RecoverView.as_view(), name="cluster-recover"),
     path(f"{_CLUSTER}/upgrade", views.UpgradeView.as_view(), name="cluster-upgrade"),
     path(f"{_CLUSTER}/downgrade", views.DowngradeView.as_view(), name="cluster-downgrade"),
     path(f"{_CLUSTER}/start-on-new-engine", former.StartOnNewEngineView.as_view(), name="cluster-start-on-new-engine"),

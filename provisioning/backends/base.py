@@ -34,6 +34,16 @@ class FoundCluster:
     fencing_token: int = 0
 
 
+class DnsRecords(Protocol):
+    """Points the host names of moved clusters to their regions. Methods raise like those of `ClusterBackend`."""
+
+    def check(self) -> None:
+        """Raise unless records can be written."""
+
+    def point(self, cluster_id: UUID, host_name: str, target: str) -> None:
+        """Make a host name an alias of another. An empty `target` deletes the record."""
+
+
 class ClusterBackend(Protocol):
     """Runs the engines of one region.
 
@@ -119,6 +129,9 @@ class ClusterBackend(Protocol):
 
         A failed fetch is retried.
         """
+
+    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        """Ask a node to seal its cluster for this move if that is desired, or else to lift that seal."""
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Delete the rollback data."""

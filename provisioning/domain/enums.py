@@ -105,9 +105,15 @@ class OperationKind(OpenEnum):
     BACK_UP = "back_up"
     RESTORE_BACKUP = "restore_backup"
     SET_ARCHIVE = "set_archive"
+    MOVE = "move"
+    RECOVER = "recover"
     START_NEW_ENGINE = "start_new_engine"
     STOP_FORMER = "stop_former"
     DELETE_FORMER = "delete_former"
+
+
+# The operations that take a cluster to another region.
+MOVE_KINDS = (OperationKind.MOVE, OperationKind.RECOVER)
 
 
 class OperationState(StrEnum):
@@ -124,7 +130,7 @@ OPEN_STATES = (OperationState.PENDING, OperationState.RUNNING)
 
 
 class StepKind(OpenEnum):
-    """The steps of an operation. Each corresponds to a kind of planner action."""
+    """The steps of an operation. Each is a kind of planner action, or a stage of a move."""
 
     TAKE_BACKUP = "take_backup"
     PREPARE_RELEASE = "prepare_release"
@@ -142,6 +148,15 @@ class StepKind(OpenEnum):
     FINISH_DELETION = "close"
     STOP_FORMER = "stop_former"
     DELETE_FORMER = "delete_former"
+    CHECK_TARGET = "check_target"
+    FENCE = "fence"
+    COPY_BACKUPS = "copy_backups"
+    START_TARGET = "start_target"
+    SEAL = "seal"
+    FINAL_BACKUP = "final_backup"
+    CATCH_UP = "catch_up"
+    SWITCH_REGION = "switch_region"
+    UNSEAL = "unseal"
     # Never stored as a step: a repair happens during whichever step is in progress.
     REPAIR_DRIFT = "repair_drift"
 
@@ -168,6 +183,7 @@ class BackupReason(StrEnum):
     BEFORE_UPGRADE = "before_upgrade"
     BEFORE_DOWNGRADE = "before_downgrade"
     POINT_IN_TIME = "point_in_time"
+    FOR_MOVE = "for_move"
 
 
 # The operations that change a cluster's release, each with the reason of the backup that it takes first.
@@ -212,6 +228,7 @@ class RegionState(StrEnum):
     CLOSED = "closed"
     DRAINING = "draining"
     MAINTENANCE = "maintenance"
+    LOST = "lost"
 
 
 class OrphanKind(StrEnum):
@@ -252,6 +269,15 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.FINISH_DELETION: "Finish deletion",
     StepKind.STOP_FORMER: "Stop the former engine permanently, keeping its data",
     StepKind.DELETE_FORMER: "Delete the former engine’s data",
+    StepKind.CHECK_TARGET: "Check the new region",
+    StepKind.FENCE: "Tell the old engine to stop, and give it time to do so",
+    StepKind.COPY_BACKUPS: "Copy the backups to the new region",
+    StepKind.START_TARGET: "Download the data in the new region",
+    StepKind.SEAL: "Pause the engine",
+    StepKind.FINAL_BACKUP: "Back up the last changes",
+    StepKind.CATCH_UP: "Load the data in the new region",
+    StepKind.SWITCH_REGION: "Switch the address to the new region",
+    StepKind.UNSEAL: "Serve clients again",
     StepKind.REPAIR_DRIFT: "Repair changed objects",
 }
 

@@ -35,6 +35,7 @@ class Feature(Enum):
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
     STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
+    MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +89,7 @@ TABLE = (
             Feature.ERASURES,
             Feature.STORE_KEY_FILE,
             Feature.GROWTH,
+            Feature.MOVES,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

@@ -66,6 +66,7 @@ class RegionStatus:
     maintenance_since: datetime | None = None
     maintenance_note: str = ""
     unreachable_since: datetime | None = None
+    is_lost: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +132,8 @@ class OperationSituation:
         is_latest: no later change has superseded it.
         error_code: why it failed or waits for its next attempt; "" if neither.
         started_steps: the steps that may have had an effect.
-        is_final: it is a resize that has changed the layout of the data for good, or that is taking such a change back.
+        is_final: it is a move that has switched regions, or a resize that has changed the layout of the data for good
+            or is taking such a change back.
     """
 
     kind: OperationKind

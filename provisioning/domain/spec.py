@@ -107,6 +107,29 @@ class DesiredData:
 
 
 @dataclass(frozen=True, slots=True)
+class DesiredPlacement:
+    """What moves and recoveries add to a cluster's desired state (docs/adr/0032).
+
+    Attributes:
+        number: the generation of the move that brought it here, or 0. The engine stops when it learns of a higher one.
+        owner_url: where the engine asks for that number while its store does not answer.
+        client_port: the port that clients know from the previous region, or 0.
+        earlier_audiences: those of the tokens from before a recovery.
+        sealed_for: the number of the move for which the engine must do nothing, or 0.
+        starts_sealed: it must not even run briefly, because the cluster is suspended.
+        prefetch: the backup that a move's target downloads while it waits for the final one, or 0.
+    """
+
+    number: int = 0
+    owner_url: str = ""
+    client_port: int = 0
+    earlier_audiences: tuple[str, ...] = ()
+    sealed_for: int = 0
+    starts_sealed: bool = False
+    prefetch: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class DesiredCluster:
     """Everything that a backend needs to run one cluster.
 
@@ -140,6 +163,7 @@ class DesiredCluster:
     archives_log: bool = False
     requested_restarts: int = 0
     message_partitions: int = 0
+    placement: DesiredPlacement = DesiredPlacement()
 
     @property
     def digest(self) -> str:
@@ -160,6 +184,8 @@ class DesiredCluster:
         text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive}{cpu})"
         if self.requested_restarts:
             text += f" restart {self.requested_restarts}"
+        if self.placement.number:
+            text += f" placement {self.placement.number}"
         return sha256(text.encode()).hexdigest()[:16]
 
     @property
@@ -200,6 +226,9 @@ class ObservedNode:
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
         lacks_memory: it rejects work for lack of memory.
         has_caught_up: it would be healthy if it had enough memory and disk.
+        sealed_for: the number of the move for which it takes no clients, or 0.
+        is_sealed: the whole cluster has come to rest for that move.
+        awaits_backup: it is a move's target, and has all but the final backup.
     """
 
     node_id: int
@@ -214,6 +243,9 @@ class ObservedNode:
     has_desired_data: bool = True
     lacks_memory: bool = False
     has_caught_up: bool = False
+    sealed_for: int = 0
+    is_sealed: bool = False
+    awaits_backup: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -292,6 +324,15 @@ class ObservedCluster:
     def running(self) -> bool:
         """Whether any node is running."""
         return any(node.running for node in self.nodes)
+
+    @property
+    def sealed_for(self) -> int:
+        """The number of the latest move for which any node takes no clients, or 0."""
+        return max((node.sealed_for for node in self.nodes), default=0)
+
+    def is_sealed_for(self, number: int) -> bool:
+        """Return whether the whole cluster has come to rest for this move."""
+        return bool(self.nodes) and all(node.is_sealed and node.sealed_for == number for node in self.nodes)
 
     def node(self, node_id: int) -> ObservedNode:
         """Return the node with this id, or an empty observation if it does not exist."""

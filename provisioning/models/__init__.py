@@ -15,6 +15,7 @@ from provisioning.models.clusters import (
 from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
 from provisioning.models.installation import Installation, Orphan
 from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenance
+from provisioning.models.moves import HAS_REMAINS, Move
 from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sleep import SleepCalendar, SleepState
@@ -23,6 +24,7 @@ from provisioning.models.waves import FleetUpgrade, WaveMember
 
 __all__ = [
     "BACKEND_NAMES",
+    "HAS_REMAINS",
     "IS_MANAGED",
     "IS_RESTORING",
     "MAX_BACKUP_PERIODS",
@@ -39,6 +41,7 @@ __all__ = [
     "Installation",
     "KeptFigures",
     "MaintenanceWindow",
+    "Move",
     "Operation",
     "OperationStep",
     "Orphan",

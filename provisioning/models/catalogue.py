@@ -13,6 +13,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.placement import LABEL, RegionCapacity
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, Gateway
+from tenants.naming import MAX_REASON_LENGTH
 
 BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
 _TOTAL_HELP = "What engines can have. It only serves forecasts and alerts. Empty in a local region: its machine’s."
@@ -43,6 +44,10 @@ class Region(models.Model):
     # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
     cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
     draining_since = models.DateTimeField(null=True, blank=True, editable=False)
+    # Flowplane moves the remaining clusters by then. None: only their teams do.
+    drain_deadline = models.DateTimeField(null=True, blank=True, editable=False)
+    drain_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
+    lost_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_note = models.CharField(max_length=200, default="", db_default="", blank=True, editable=False)
     # Results of the clock process's check, which runs every ten seconds.
@@ -77,7 +82,7 @@ class Region(models.Model):
         return RegionCapacity(
             slug=self.slug,
             labels=frozenset(self.labels),
-            is_open=self.is_open,
+            is_open=self.is_open and self.lost_since is None,
             draining_since=self.draining_since,
             maintenance_since=self.maintenance_since,
             unreachable_since=self.unreachable_since,
@@ -90,6 +95,8 @@ class Region(models.Model):
     @property
     def state(self) -> RegionState:
         """The state that operators have set."""
+        if self.lost_since is not None:
+            return RegionState.LOST
         if self.maintenance_since is not None:
             return RegionState.MAINTENANCE
         if self.draining_since is not None:

@@ -44,7 +44,7 @@ PINNED_NUMBERS = range(10**8, 10**9)
 IS_MANAGED = Q(release__version__regex=MANAGED_PATTERN)
 
 # Clusters that may still read their `data_source` from the store.
-IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False)
+IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False) | Q(is_recovering=True)
 
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
@@ -161,6 +161,17 @@ class Cluster(OwnedByOrganization):
 
     # Every region that gets this cluster's data must have these labels.
     required_labels = ArrayField(models.CharField(max_length=127), default=list, db_default=[], blank=True)
+    # See `DesiredPlacement`.
+    placement = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    # The domain of its first region, which stays in its address. Empty until it has moved.
+    home_domain = models.CharField(max_length=100, default="", db_default="", editable=False)
+    # The token versions that recoveries have joined. A revocation ends all: the last must be current.
+    token_versions = ArrayField(models.PositiveIntegerField(), default=list, db_default=[], editable=False)
+    recovers_automatically = models.BooleanField(default=True, db_default=True)
+    # Its region was declared lost, and has not answered since. It is not billed meanwhile.
+    is_lost = models.BooleanField(default=False, db_default=False, editable=False)
+    # It has not served in the region to which it was recovered, so its data is still only `data_source`.
+    is_recovering = models.BooleanField(default=False, db_default=False, editable=False)
     # The size to go back to; set from a resize until the cluster has converged.
     previous_size = models.ForeignKey(
         Size,
@@ -321,7 +332,12 @@ class Cluster(OwnedByOrganization):
     def requires_data(self) -> bool:
         """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
         is_restoring = self.is_rolling_out and self.previous_release_id is None
-        return self.was_healthy and not is_restoring
+        return self.was_healthy and not is_restoring and not self.is_recovering
+
+    @property
+    def client_port(self) -> int:
+        """The port in its address, or 0 if it has none."""
+        return int(self.endpoint_grpc.rpartition(":")[2] or 0)
 
     @property
     def message_partitions(self) -> int:

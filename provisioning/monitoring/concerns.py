@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
-from django.db.models import DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet
+from django.db.models import DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery
 from django.db.models.fields.json import KT
 from django.db.models.functions import Cast, Now
 from django.utils.timesince import timesince
@@ -32,6 +32,7 @@ from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
 from provisioning.models import (
+    HAS_REMAINS,
     IS_MANAGED,
     Announcement,
     Backup,
@@ -40,6 +41,7 @@ from provisioning.models import (
     ClusterQuerySet,
     FleetUpgrade,
     Installation,
+    Move,
     Operation,
     OperationStep,
     Orphan,
@@ -149,6 +151,12 @@ def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
     return drifted.filter(conditions__icontains=CERTIFICATE_DRIFT)
 
 
+def _with_remains(rows: ClusterQuerySet) -> QuerySet[Cluster]:
+    failing = Move.objects.filter(HAS_REMAINS | ~Q(published_name="")).exclude(error_message="")
+    message = Subquery(failing.filter(cluster=OuterRef("pk")).values("error_message")[:1])
+    return rows.filter(pk__in=failing.values("cluster")).annotate(move_error=message)
+
+
 def _stuck(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     has_error = Q(state=OperationState.FAILED) | ~Q(error_code="")
     oldest = unfinished(rows).exclude(has_error).order_by("created_at").values("pk")[:MAX_VERDICTS]
@@ -247,6 +255,25 @@ CONCERNS = {
         "Backups failed in 24 h",
         Backup,
         lambda rows: rows.filter(state=BackupState.FAILED, created_at__gt=Now() - _DAY),
+    ),
+    "move_failed": Concern(
+        "Moves failed in 24 h",
+        Operation,
+        lambda rows: rows.filter(kind=OperationKind.MOVE, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
+    ),
+    "move_remains": Concern("Clearing up after a move fails", Cluster, _with_remains, lambda row: row.move_error),
+    "undrained": Concern(
+        "Not moved by the deadline",
+        Cluster,
+        lambda rows: rows.named().filter(region__drain_deadline__lt=Now() - _HOUR),
+        lambda _row: "Its region’s list of clusters to relocate says why.",
+    ),
+    "lost": Concern(
+        "Lost and not recovered",
+        Cluster,
+        lambda rows: rows.named().filter(is_lost=True),
+        lambda _row: "Its region was declared lost. An operator or its team can recover it.",
+        is_urgent=True,
     ),
     "missing": Concern("Missing from their region", Orphan, _orphans(OrphanState.MISSING), is_urgent=True),
     "orphans": Concern("Orphans to decide", Orphan, _orphans(OrphanState.FOUND)),

@@ -13,6 +13,7 @@ from provisioning.policy.actions import (
     action_refusal,
     maintenance_refusal,
     may_run_while_stalled,
+    pause_refusal,
     rolls_back,
     waiting_reason,
 )
@@ -69,6 +70,7 @@ __all__ = [
     "is_control_relevant",
     "maintenance_refusal",
     "may_run_while_stalled",
+    "pause_refusal",
     "permission_for_backup",
     "permission_for_change",
     "permission_for_control",

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
 from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, PauseReason, StepKind
 from provisioning.domain.placement import format_minute
-from provisioning.domain.situation import Attempts, PendingResize, Situation
+from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import (
     BackupFailed,
@@ -70,6 +70,9 @@ class Reconciliation:
 
 def waiting_reason(situation: Situation) -> str:
     """Return why an accepted change would not be carried out now, or "" if it would."""
+    # A recovery does not need the region.
+    if situation.operation is OperationKind.RECOVER and situation.region.is_lost:
+        situation = replace(situation, region=RegionStatus())
     region = situation.region
     if refusal := maintenance_refusal(situation):
         return refusal.message
@@ -93,6 +96,8 @@ def maintenance_refusal(situation: Situation) -> InMaintenance | None:
 
 def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError | None:
     """Return why the action must not be executed: it was just tried and failed, or it would do harm. Otherwise None."""
+    if action.step is StepKind.UNSEAL:  # a maintenance that interrupts a move must not keep clients waiting
+        return pause_refusal(known.situation)
     return (
         _maintenance_or_pause(known.situation)
         or _refusal_by_action(action, known)
@@ -109,7 +114,9 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     """
     existing = {node.node_id for node in known.observed.nodes}
     is_restart = isinstance(action, StartEngine) and existing.issuperset(action.node_ids)
-    is_upkeep = isinstance(action, RepairDrift) or (is_restart and known.observed.available)
+    is_upkeep = (
+        isinstance(action, RepairDrift) or action.step is StepKind.UNSEAL or (is_restart and known.observed.available)
+    )
     return is_upkeep and _maintenance_or_pause(known.situation) is None
 
 
@@ -119,8 +126,11 @@ def rolls_back(known: Reconciliation) -> bool:
 
 
 def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
-    if refusal := maintenance_refusal(situation):
-        return refusal
+    return maintenance_refusal(situation) or pause_refusal(situation)
+
+
+def pause_refusal(situation: Situation) -> ReconcilePaused | None:
+    """Return the refusal of every action on a cluster that waits for an operator's review, or None."""
     if situation.pause_reason:
         return ReconcilePaused(_pause_message(situation.pause_reason), retry_after_seconds=PAUSED_SECONDS)
     return None

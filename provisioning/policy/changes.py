@@ -6,6 +6,7 @@ from collections.abc import Callable
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
+from provisioning.domain.enums import OperationKind
 from provisioning.domain.former import FormerHook
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
@@ -15,6 +16,7 @@ from provisioning.errors import (
     TemporaryCluster,
     Unmanaged,
 )
+from provisioning.policy.moves import movable, not_moving, recoverable
 from provisioning.policy.rules import (
     able_to_archive,
     healthy,
@@ -54,15 +56,19 @@ class Change(StrEnum):
     STOP_FORMER = auto()
     DELETE_FORMER = auto()
     RESTART = auto()
+    MOVE = auto()
+    RECOVER = auto()
 
 
 _FORMER_ENGINE_CHANGES = frozenset({Change.START_NEW_ENGINE, Change.STOP_FORMER, Change.DELETE_FORMER})
-_DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {Change.RESTORE_BACKUP, Change.DELETE, Change.UNDO_DELETION}
+_DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {Change.RESTORE_BACKUP, Change.RECOVER, Change.DELETE, Change.UNDO_DELETION}
 _WITHOUT_OWN_ENGINE = _FORMER_ENGINE_CHANGES | {Change.UPDATE, Change.GRANT_ACCESS, Change.DELETE, Change.UNDO_DELETION}
-# None of these starts an engine or deletes its data. An undone deletion comes back suspended.
+# None of these lets an engine serve or deletes its data. An undone deletion comes back suspended.
 _DESPITE_SUSPENSION = frozenset(
     {Change.UPDATE, Change.SCHEDULE, Change.REVOKE_ACCESS, Change.RESIZE, Change.ROLL_BACK, Change.UNDO_DELETION}
+    | {Change.MOVE, Change.RECOVER}
 )
+_DESPITE_MOVE = frozenset({Change.UPDATE, Change.SCHEDULE, Change.GRANT_ACCESS, Change.DELETE, Change.RECOVER})
 
 
 def permission_for_change(change: Change) -> Permission:
@@ -85,7 +91,8 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
     if change in (Change.UPGRADE, Change.DOWNGRADE) and release == situation.release and not is_changing_release:
         return None
-    return next(filter(None, (rule(situation) for rule in _RULES.get(change, ()))), None)
+    rules = (*(() if change in _DESPITE_MOVE else (not_moving,)), *_RULES.get(change, ()))
+    return next(filter(None, (rule(situation) for rule in rules)), None)
 
 
 def is_change_relevant(change: Change, situation: Situation) -> bool:
@@ -96,6 +103,7 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
         Change.SUSPEND: situation.lifecycle is Lifecycle.RUNNING,
         Change.RESUME: situation.lifecycle is Lifecycle.SUSPENDED,
         Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
+        Change.RECOVER: situation.region.is_lost and situation.operation is not OperationKind.RECOVER,
     }.get(change, True)
 
 
@@ -143,6 +151,8 @@ _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]
     Change.BACK_UP: (no_rollout, healthy("backed up"), idle),
     Change.RESTORE_BACKUP: (no_rollout_unless_failed, not_growing),
     Change.SET_ARCHIVE: (able_to_archive, no_rollout),
+    Change.MOVE: (no_rollout, movable),
+    Change.RECOVER: (recoverable,),
     Change.DELETE: (unprotected,),
     Change.UNDO_DELETION: (undoable,),
 }

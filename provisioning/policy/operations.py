@@ -23,7 +23,7 @@ class Control(StrEnum):
 # Operations that are rolled back unless the cluster becomes healthy.
 ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.DOWNGRADE, OperationKind.RESTORE_BACKUP})
 
-# The operations that can be cancelled, each with the change that does it. A backup only has to stop.
+# The operations that can be cancelled, each with the change that does it. A backup or a move only has to stop.
 _OPPOSITES: dict[OperationKind, Change | None] = {
     OperationKind.CREATE: Change.DELETE,
     OperationKind.SUSPEND: Change.RESUME,
@@ -34,6 +34,7 @@ _OPPOSITES: dict[OperationKind, Change | None] = {
     OperationKind.DOWNGRADE: Change.ROLL_BACK,
     OperationKind.RESTORE_BACKUP: Change.ROLL_BACK,
     OperationKind.BACK_UP: None,
+    OperationKind.MOVE: None,
 }
 
 # The steps after whose start an operation can no longer be undone.
@@ -48,6 +49,7 @@ _DESTRUCTIVE_KINDS = frozenset(
         OperationKind.DELETE,
         OperationKind.UNDO_DELETION,
         OperationKind.RESTORE_BACKUP,
+        OperationKind.RECOVER,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
         OperationKind.DELETE_FORMER,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import time
 import uuid
+from functools import partial
 
 from opentelemetry.trace import Span
 
@@ -34,7 +35,7 @@ from provisioning.planner import (
     StopEngine,
     Wait,
 )
-from provisioning.reconciler import delays, metering, observing, results
+from provisioning.reconciler import delays, metering, moving, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.services.resizes import begin_growth
 from provisioning.services.store_imports import provide_backup
@@ -59,11 +60,7 @@ def _reconcile(row: Cluster, span: Span) -> bool:
         record_former_observation(inputs, engine, due_in_seconds=delay)
         return False
     reconcile_id, started = uuid.uuid4().hex, time.monotonic()
-    result = (
-        results.quarantined(inputs)
-        if row.worker_crashes >= MAX_WORKER_CRASHES
-        else former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))
-    )
+    result = _decide(inputs, reconcile_id)
     span.set_attribute("flowplane.reconcile_id", reconcile_id)
     span.set_attribute("flowplane.step", str(result.action.step) if result.action else "observed")
     if result.error_code:
@@ -88,6 +85,24 @@ def _reconcile(row: Cluster, span: Span) -> bool:
             },
         )
     return result.executed and (result.due_in_seconds or 0.0) <= delays.AFTER_ACTION_SECONDS
+
+
+def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
+    move = moving.find_move(inputs)
+    if inputs.row.worker_crashes >= MAX_WORKER_CRASHES:
+        if move and not move.is_recovery and move.switched_at is None:  # a quarantine could leave it sealed
+            return moving.give_up(move, ReconcileResult(None, None, error_message="Flowplane’s worker keeps crashing."))
+        return results.quarantined(inputs)
+    if move is None:
+        return former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))
+    try:
+        return moving.reconcile_move(inputs, move, partial(_observe_and_act, reconcile_id=reconcile_id))
+    except Exception as error:  # error boundary: as below
+        if is_unavailable(error):
+            raise
+        logger.exception("a move failed", extra={"cluster_id": inputs.row.pk, "reconcile_id": reconcile_id})
+        move.refresh_from_db()
+        return moving.give_up(move, results.unexpected_failure(None, None, reconcile_id))
 
 
 def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:

@@ -165,13 +165,17 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
         orphans.record_removal_failure(orphan, BACKUPS_OF_ADOPTABLE.format(slug))
         return
 
+    # A cluster that lives in another region may move here again.
+    elsewhere = Cluster.objects.live().filter(pk=orphan.cluster_id).values_list("fencing_token", flat=True).first()
+    token = FINAL_FENCING_TOKEN if elsewhere is None else elsewhere
+
     def remove(backend: ClusterBackend) -> bool:
         if orphan.kind == OrphanKind.BACKUP:
             return backend.delete_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
-        if has_former_engine and not backend.former.stop(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
+        if has_former_engine and not backend.former.stop(orphan.cluster_id, fencing_token=token):
             return False
         # The engine goes first, because it may still be writing its archive.
-        if not backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
+        if not backend.delete(orphan.cluster_id, fencing_token=token):
             return False
         if not has_unknown_backups:
             return True

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import datetime
 
+from django.conf import settings
+
 from provisioning import conditions
 from provisioning.domain.enums import (
     ConditionType,
@@ -15,6 +17,7 @@ from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredData,
+    DesiredPlacement,
     DesiredRelease,
     DesiredSize,
     Gateway,
@@ -73,7 +76,23 @@ def desired_of(
         requested_restarts=row.requested_restarts,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,
+        placement=_placement_of(row),
     )
+
+
+def _placement_of(row: Cluster) -> DesiredPlacement:
+    return DesiredPlacement(
+        number=row.placement,
+        owner_url=f"{settings.PUBLIC_URL}/placement?cluster={row.pk}",
+        client_port=row.client_port if row.home_domain else 0,
+        earlier_audiences=tuple(f"{row.pk}/{version}" for version in accepted_token_versions(row)[:-1]),
+    )
+
+
+def accepted_token_versions(row: Cluster) -> list[int]:
+    """Return the versions of the tokens that the engine accepts, with the current one last."""
+    current = row.audience.token_version
+    return row.token_versions if row.token_versions[-1:] == [current] else [current]
 
 
 def _has_grown(row: Cluster) -> bool:
@@ -113,6 +132,7 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
         **({"message_partitions": str(row.message_partitions)} if _has_grown(row) else {}),
         **({"labels": " ".join(row.required_labels)} if row.required_labels else {}),
+        **({"placement": str(row.placement), "domain": row.home_domain} if row.placement else {}),
         **({"restarts": str(row.requested_restarts)} if row.requested_restarts else {}),
         **(
             {"suspended": "cluster" if row.suspension_reason else "organization"}
@@ -125,7 +145,7 @@ def manifest_of(row: Cluster) -> dict[str, str]:
 
 def host_name_of(row: Cluster) -> str:
     """Return the engine's host name, such as 5f0c….local.flowplane.internal."""
-    return f"{row.pk}.{row.region.domain}"
+    return f"{row.pk}.{row.home_domain or row.region.domain}"
 
 
 def last_observed(row: Cluster) -> ObservedCluster:

@@ -10,6 +10,7 @@ from django.db.models import Count, OuterRef, Q, Subquery
 
 from provisioning import conditions, executor, policy
 from provisioning.domain.enums import (
+    MOVE_KINDS,
     OPEN_STATES,
     BackupState,
     FormerState,
@@ -81,11 +82,13 @@ def operation_situation_of(row: Operation, steps: Iterable[OperationStep] | None
         is_latest=row.spec_generation == row.cluster.spec_generation,
         error_code=row.error_code,
         started_steps=frozenset(StepKind(step.kind) for step in found if _has_started(step)),
-        is_final=row.kind == OperationKind.RESIZE and _is_resize_final(row),
+        is_final=_is_final(row),
     )
 
 
-def _is_resize_final(row: Operation) -> bool:
+def _is_final(row: Operation) -> bool:
+    if row.kind != OperationKind.RESIZE:
+        return row.kind == OperationKind.MOVE and row.cluster.region_id != row.changes["region"][0]
     # The operation that takes a conversion back raises no number.
     grows = not row.changes.keys().isdisjoint(GROWING_NUMBERS)
     return row.cluster.previous_size_id is None if grows else row.cluster.is_converting
@@ -94,8 +97,10 @@ def _is_resize_final(row: Operation) -> bool:
 def load_backup_situation(row: Backup) -> BackupSituation:
     """Return a backup's situation. One query if its cluster's region is loaded."""
     clusters = Cluster.objects.for_organization(row.organization_id).managed()
+    # A move copies all of its cluster's backups.
+    moving = Operation.objects.filter(cluster=row.cluster_id, kind__in=MOVE_KINDS, state__in=OPEN_STATES)
     counts = clusters.aggregate(
-        readers=Count("pk", filter=IS_RESTORING & Q(data_source=row)),
+        readers=Count("pk", filter=(IS_RESTORING & Q(data_source=row)) | Q(pk__in=moving.values("cluster"))),
         own_copies=Count("pk", filter=Q(drill_of=row)),
         copies=Count("pk", filter=Q(drill_of__isnull=False)),
     )
@@ -145,7 +150,13 @@ def _has_failed_irreversibly(row: Cluster) -> bool:
 
 
 def _status_of(region: Region) -> RegionStatus:
-    return RegionStatus(region.name, region.maintenance_since, region.maintenance_note, region.unreachable_since)
+    return RegionStatus(
+        region.name,
+        region.maintenance_since,
+        region.maintenance_note,
+        region.unreachable_since,
+        bool(region.lost_since),
+    )
 
 
 def _has_started(step: OperationStep) -> bool:

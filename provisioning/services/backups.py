@@ -23,7 +23,7 @@ from tenants import audit
 from tenants.actor import Actor
 
 
-def request_backup(row: Cluster, reason: BackupReason) -> Backup:
+def request_backup(row: Cluster, reason: BackupReason, number: int | None = None) -> Backup:
     """Create a pending backup for the reconciler to take. `row` must be locked."""
     pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
     policy.enforce(policy.second_backup_refusal(is_backing_up=pending.exists()))
@@ -31,7 +31,7 @@ def request_backup(row: Cluster, reason: BackupReason) -> Backup:
     return Backup.objects.create(
         organization_id=row.organization_id,
         cluster=row,
-        number=next_backup_number(row),
+        number=number or next_backup_number(row),
         reason=reason.value,
         release=release,
         nodes=row.size.nodes,

@@ -49,6 +49,8 @@ def validate_update(
     is_protected: bool | None,
     schedule: Schedule = Schedule(),
     archive_days: int | None = None,
+    *,
+    recovers_automatically: bool | None = None,
 ) -> ChangeValidator:
     """Return a validator for changing settings. None leaves a setting unchanged."""
 
@@ -62,6 +64,8 @@ def validate_update(
             fields["stage"] = parse_stage(stage).value
         if is_protected is not None:
             fields["is_protected"] = is_protected
+        if recovers_automatically is not None:
+            fields["recovers_automatically"] = recovers_automatically
         if archive_days is not None and archive_days != row.archive_days:
             require_bounds("archive_days", archive_days)
             fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}

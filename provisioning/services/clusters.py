@@ -80,6 +80,7 @@ def update_cluster(
     backups_kept: int | None = None,
     drill_every_days: int | None = None,
     archive_days: int | None = None,
+    recovers_automatically: bool | None = None,
 ) -> Operation:
     """Change a cluster's name, stage, deletion protection, backup schedule or days of point-in-time recovery.
 
@@ -89,7 +90,9 @@ def update_cluster(
         NotPermitted: a setting deletes something or lifts a guard, and the actor may not delete.
     """
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
-    validator = validate_update(actor, name, stage, is_protected, schedule, archive_days)
+    validator = validate_update(
+        actor, name, stage, is_protected, schedule, archive_days, recovers_automatically=recovers_automatically
+    )
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)
     if voids_confirmation(operation.changes):

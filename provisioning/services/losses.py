@@ -13,6 +13,7 @@ from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
+from provisioning.services.moves.warnings import describe_move
 from provisioning.services.validation import Changes
 
 _FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
@@ -23,8 +24,6 @@ _SETTINGS_STAY = (
     "were deleted. Sources do not read their records again."
 )
 _PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
-_OLD_BACKUPS = f"Backups from releases before {_FIRST_KEEPING} lack {_VIEW_DATA}."
-NOT_COPIED = f"{_PAUSED} {_OLD_BACKUPS}"
 _CONVERSION_PAUSE = (
     "Commands, jobs, timers and the view pause while the data is copied to the new nodes, which takes longer with "
     "more data."
@@ -66,6 +65,8 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
             return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(*changes["plan_type"])))
+        case OperationKind.MOVE | OperationKind.RECOVER:
+            return Losses(describe_move(row, changes["region"][1], is_recovery=StepKind.FENCE in steps))
         case _:
             return Losses()
 

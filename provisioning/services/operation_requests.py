@@ -53,7 +53,11 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if kind is OperationKind.CREATE:
         return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
     if kind is OperationKind.BACK_UP:
-        return _cancel_backup(actor, operation)
+        return _abandon(actor, operation, "The backup was cancelled.")
+    if kind is OperationKind.MOVE:
+        make_due(operation.cluster)
+        workqueue.notify_on_commit(cluster_id)
+        return _abandon(actor, operation, "The move was cancelled.")
     if kind in REVERTIBLE_KINDS:
         validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
         return apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
@@ -65,9 +69,9 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     return opposite(actor=actor, cluster_id=cluster_id)
 
 
-def _cancel_backup(actor: Actor, operation: Operation) -> Operation:
-    """Cancel a backup. The engine is unchanged, so only the partial backup has to be removed from the store."""
-    supersede_operations(operation.cluster, error_code="cancelled", message="The backup was cancelled.")
+def _abandon(actor: Actor, operation: Operation, message: str) -> Operation:
+    """Cancel an operation that has not changed the desired state. The clock process removes its partial results."""
+    supersede_operations(operation.cluster, error_code="cancelled", message=message)
     audit.record(actor, action="operation.cancelled", target=operation)
     operation.refresh_from_db()
     return operation

@@ -9,7 +9,7 @@ from uuid import UUID
 
 from django.db import transaction
 from django.db.models import F, Q
-from django.db.models.functions import Now
+from django.db.models.functions import Greatest, Now
 
 from common.errors import Conflict, NotFound
 from provisioning import policy
@@ -18,11 +18,11 @@ from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, Orp
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Orphan, Region, Release, Size
+from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, Size
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.models import Closure, ClosureState, Organization
+from tenants.models import Audience, Closure, ClosureState, Organization
 from tenants.services.organizations import lock_organization
 
 # The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
@@ -118,11 +118,16 @@ def record_missing(region: Region, inventory: Iterable[FoundCluster]) -> int:
     Returns the number of new entries. Three statements when nothing is missing.
     """
     present = {item.cluster_id for item in inventory if set(item.parts) != {IN_STORE}}
-    expected = Cluster.objects.managed().filter(
-        region=region,
-        was_healthy=True,
-        lifecycle__in=(Lifecycle.RUNNING, Lifecycle.SUSPENDED),
-        created_at__lt=Now() - NEW_CLUSTER_GRACE,
+    expected = (
+        Cluster.objects.managed()
+        .filter(
+            region=region,
+            was_healthy=True,
+            is_recovering=False,
+            lifecycle__in=(Lifecycle.RUNNING, Lifecycle.SUSPENDED),
+            created_at__lt=Now() - NEW_CLUSTER_GRACE,
+        )
+        .exclude(moves__switched_at__gt=Now() - NEW_CLUSTER_GRACE)
     )
     organizations = dict(expected.exclude(pk__in=present).values_list("pk", "organization_id"))
     entries = Orphan.objects.filter(region=region, kind=OrphanKind.MISSING_CLUSTER, ended_at=None)
@@ -144,7 +149,10 @@ def record_missing(region: Region, inventory: Iterable[FoundCluster]) -> int:
 def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
     """Update a region's orphan list from its inventory. Return the number of new entries."""
     found = {item.cluster_id: item for item in inventory}
-    expected = set(Cluster.objects.live().filter(pk__in=found).values_list("pk", flat=True))
+    # The inventory may have begun before a move's remains were deleted.
+    remains = Move.objects.filter(Q(has_old_engine=True) | Q(due_at__gt=Now() - NEW_CLUSTER_GRACE), old_region=region)
+    belongs_here = Q(deleted_at=None, region=region) | Q(pk__in=remains.values("cluster"))
+    expected = set(Cluster.objects.filter(belongs_here, pk__in=found).values_list("pk", flat=True))
     stored = _with_known_backups(cluster_id for cluster_id, item in found.items() if set(item.parts) == {IN_STORE})
     found = {cluster_id: item for cluster_id, item in found.items() if cluster_id not in expected | stored}
     entries = {entry.cluster_id: entry for entry in _open_entries(region, OrphanKind.CLUSTER)}
@@ -298,12 +306,15 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
     if organization_id := _known_organization_id(entry.manifest):
         lock_organization(organization_id)  # a suspension either sees the new row, or is seen here
     row = _build_cluster(entry)
-    row.audience = tenancy.open_audience(
-        organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
-    )
-    tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
-    row.cleanup_due_at = Now() if row.archive_days else None
-    row.save(force_insert=True)
+    if Cluster.objects.filter(pk=row.pk).exists():
+        _follow_move(row, _token_version_of(entry.manifest))
+    else:
+        row.audience = tenancy.open_audience(
+            organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
+        )
+        tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
+        row.cleanup_due_at = Now() if row.archive_days else None
+        row.save(force_insert=True)
     if row.data_source is not None and row.data_source._state.adding:
         row.data_source.save(force_insert=True)
     entry.state, entry.ended_at, entry.due_at = OrphanState.ADOPTED.value, Now(), None
@@ -311,6 +322,17 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
     entry.save(update_fields=["state", "ended_at", "due_at", "organization_id"])
     audit.record(actor, action="operator.leftover.adopted", target=row)
     return row
+
+
+def _follow_move(found: Cluster, token_version: int) -> None:
+    """Point a known cluster's row to the region that it has moved to since the database's copy was made."""
+    names = ("region_id", "placement", "home_domain", "timeline", "data_source_id", "pause_reason")
+    Cluster.objects.filter(pk=found.pk).update(
+        **{name: getattr(found, name) for name in names},
+        **{name: Greatest(F(name) + 1, getattr(found, name)) for name in ("spec_generation", "fencing_token")},
+        due_at=Now(),
+    )
+    Audience.objects.filter(pk=found.pk, token_version__lt=token_version).update(token_version=token_version)
 
 
 def preview_adoption(entry: Orphan) -> tuple[Cluster | None, str]:
@@ -334,8 +356,11 @@ def _lock_found_orphan(orphan_id: UUID) -> Orphan:
 
 def _build_cluster(entry: Orphan) -> Cluster:
     manifest = entry.manifest
-    if Cluster.objects.filter(pk=entry.cluster_id).exists():
+    known = Cluster.objects.filter(pk=entry.cluster_id).first()
+    if known and known.deleted_at:
         raise Conflict("The cluster with this id was deleted. Its remaining resources cannot be adopted, only deleted.")
+    if known and int(manifest.get("placement", 0)) < max(known.placement, 1):
+        raise Conflict(f"This cluster runs in the region “{known.region_id}”. What is left here can only be deleted.")
     if _is_unmanaged(manifest):
         raise Unmanaged.of(manifest["release"])
     if manifest.get("drill"):
@@ -365,6 +390,8 @@ def _build_cluster(entry: Orphan) -> Cluster:
             # The owner may have raised the days since the manifest was written, and too few would delete points.
             archive_days=policy.MAX_ARCHIVE_DAYS if int(manifest.get("archive_days", 0)) else 0,
             requested_restarts=int(manifest.get("restarts", 0)),
+            placement=int(manifest.get("placement", 0)),
+            home_domain=str(manifest.get("domain", "")),
             was_healthy=True,
             lifecycle=_adopted_lifecycle(manifest),
             pause_reason=PauseReason.STALE_DATABASE.value,

@@ -64,7 +64,7 @@ def _pin_and_use(point: read.PointInTime, use: Callable[[UUID], Operation]) -> O
     its locks. The manifest is written next, so that no worker can see a row without one. If the transaction then fails,
     the manifest remains under a number that no row will get, until the cleanup deletes it.
     """
-    number = _unused_number(point.source.row)
+    number = choose_pinned_number(point.source.row)
 
     @transaction.atomic
     def apply() -> Operation:
@@ -84,7 +84,7 @@ def _pin_and_use(point: read.PointInTime, use: Callable[[UUID], Operation]) -> O
         raise
 
 
-def _unused_number(source: Cluster) -> int:
+def choose_pinned_number(source: Cluster) -> int:
     """Return a random number. The next in a sequence would be given out again after a rollback, and need a lock."""
     while True:
         number = secrets.choice(PINNED_NUMBERS)

@@ -32,7 +32,7 @@ from provisioning.services.undo import (
 from tenants.actor import Actor
 
 # Steps during which clients cannot reach the engine.
-INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE})
+INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE, StepKind.SEAL})
 
 _is_previewing = ContextVar("is_previewing", default=False)
 

@@ -56,6 +56,7 @@ class ReconcileResult:
         waits_for: a user-facing description of what the operation is waiting for, or "".
         due_in_seconds: the delay until the next reconciliation; None means not until something changes.
         extra_fields: further cluster fields to write with the result.
+        step: the operation's current step, if `action` does not tell it.
     """
 
     observed: ObservedCluster | None
@@ -69,6 +70,7 @@ class ReconcileResult:
     waits_for: str = ""
     due_in_seconds: float | None = None
     extra_fields: Mapping[str, Any] = field(default_factory=dict)
+    step: StepKind | None = None
 
     @property
     def is_stall(self) -> bool:
@@ -160,6 +162,8 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or has_served,
+        "is_recovering": row.is_recovering and not has_served,
+        "is_lost": row.is_lost and (observed is None or row.region.unreachable_since is not None),
         "failures": row.failures + 1 if result.error_code else 0,
         "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
         "observed_at": inputs.now,
@@ -325,7 +329,7 @@ def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInpu
     """Return the index of the current step, or `len(steps)` when all are done."""
     if result.observed is None and result.action is None:
         return next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), 0)
-    kind = result.action.step if result.action else None
+    kind = result.step or (result.action.step if result.action else None)
     if kind is None and inputs.desired.lifecycle is not Lifecycle(inputs.row.lifecycle):
         kind = StepKind.UNDO_WINDOW
     if kind is StepKind.FINISH_DELETION:

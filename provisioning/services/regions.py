@@ -1,25 +1,17 @@
-"""Manage a region's state: maintenance, draining and reachability."""
+"""Manage a region's state: maintenance and reachability."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from django.conf import settings
 from django.db import transaction
-from django.db.models import DurationField, ExpressionWrapper, F, OuterRef, Q, Subquery, Value
+from django.db.models import DurationField, ExpressionWrapper, F, Q, Value
 from django.db.models.functions import Greatest, Now, Random
 
 from common.errors import Conflict
-from provisioning import selectors as read
-from provisioning.domain import placement
-from provisioning.domain.enums import BackupState, Phase, label_of
-from provisioning.domain.releases import is_managed
-from provisioning.domain.spec import Lifecycle
-from provisioning.models import IS_MANAGED, Backup, Cluster, Region
+from provisioning.models import Cluster, Region
 from provisioning.services import drills
-from provisioning.services.losses import NOT_COPIED
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from tenants import audit
 from tenants.actor import Actor
@@ -33,21 +25,6 @@ UNWATCHED_POLL_FACTOR = 10
 
 # While a region is reachable, its last response time is written at most this often.
 RESPONSE_WRITE_INTERVAL = timedelta(seconds=30)
-
-
-@dataclass(frozen=True, slots=True)
-class Relocation:
-    """A cluster in a draining region, with instructions for moving it out."""
-
-    row: Cluster
-    phase: Phase
-    backed_up_at: datetime | None
-    instructions: str
-
-    @property
-    def phase_label(self) -> str:
-        """The phase as shown to operators."""
-        return label_of(self.phase)
 
 
 @transaction.atomic
@@ -79,31 +56,6 @@ def end_maintenance(*, actor: Actor, slug: str) -> Region:
     Region.objects.filter(pk=slug).update(maintenance_since=None, maintenance_note="")
     _retry_waiting_clusters(region)
     audit.record(actor, action="operator.region.maintenance_ended", target=region)
-    return _lock_region(slug)
-
-
-@transaction.atomic
-def start_draining(*, actor: Actor, slug: str) -> Region:
-    """Stop accepting new clusters. Existing clusters are managed as usual until their owners move them.
-
-    Raises `Conflict` if the region is already draining.
-    """
-    region = _lock_region(slug)
-    if region.draining_since is not None:
-        raise Conflict("This region is already draining.")
-    Region.objects.filter(pk=slug).update(draining_since=Now())
-    audit.record(actor, action="operator.region.draining_begun", target=region)
-    return _lock_region(slug)
-
-
-@transaction.atomic
-def stop_draining(*, actor: Actor, slug: str) -> Region:
-    """Accept new clusters again if the region is open. Raises `Conflict` if it is not draining."""
-    region = _lock_region(slug)
-    if region.draining_since is None:
-        raise Conflict("This region is not draining.")
-    Region.objects.filter(pk=slug).update(draining_since=None)
-    audit.record(actor, action="operator.region.draining_ended", target=region)
     return _lock_region(slug)
 
 
@@ -176,45 +128,3 @@ def _retry_waiting_clusters(region: Region) -> None:
 
 def _lock_region(slug: str) -> Region:
     return Region.objects.select_for_update(no_key=True).get(pk=slug)
-
-
-def list_relocations(region: Region, limit: int) -> list[Relocation]:
-    """Return a region's clusters, oldest first, each with instructions for moving it. Two queries. For operators."""
-    completed = Backup.objects.taken().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
-    newest = completed.order_by("-number")
-    rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "size")
-    rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
-    others = [other.capacity for other in read.regions() if other.pk != region.pk]
-    return [_build_relocation(row, others) for row in rows[:limit]]
-
-
-def _build_relocation(row: Cluster, others: Sequence[placement.RegionCapacity]) -> Relocation:
-    usable = (other for other in others if other.has_release(row.release_id))
-    targets = ", ".join(other.slug for other in usable if not placement.exclusion_reason(other, row.required_labels))
-    backed_up_at: datetime | None = row.backed_up_at  # type: ignore[attr-defined]
-    return Relocation(row, read.phase_of(row), backed_up_at, _relocation_instructions(row, backed_up_at, targets))
-
-
-def _relocation_instructions(row: Cluster, backed_up_at: datetime | None, targets: str) -> str:
-    if not is_managed(row.release_id):
-        return f"The owner must delete it. It cannot be moved: Flowplane does not run engine release {row.release_id}."
-    if row.drill_of_id is not None:
-        return "No action needed: it is a temporary copy for a restore test."
-    if row.lifecycle == Lifecycle.DELETED:
-        window = f" after {placement.format_minute(row.delete_after)}" if row.delete_after else ""
-        return f"No action needed: it will be deleted{window}."
-    if not settings.BACKUP_STORE:
-        return "The owner must delete it. It cannot be moved: this installation has no backup store."
-    if not targets:
-        needs = ", ".join([*row.required_labels, f"release {row.release_id}"])
-        return f"It cannot be moved until another region accepts new clusters. That region must have {needs}."
-    if backed_up_at is None:
-        resume = "resume it, " if row.lifecycle == Lifecycle.SUSPENDED else ""
-        return (
-            f"The owner must {resume}back it up, create a cluster from the backup in {targets}, and delete this one. "
-            f"{NOT_COPIED}"
-        )
-    return (
-        f"The owner must stop its job workers, take a new backup, create a cluster from it in {targets}, and delete "
-        f"this one. The latest backup lacks everything after {placement.format_minute(backed_up_at)}. {NOT_COPIED}"
-    )

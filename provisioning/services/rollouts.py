@@ -29,6 +29,8 @@ _END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": N
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     """Return the cluster's field values from before a rollout, based on its recorded changes."""
+    if operation.kind == OperationKind.MOVE:  # it changes nothing before it is final
+        return {}
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
     if operation.kind != OperationKind.RESTORE_BACKUP:

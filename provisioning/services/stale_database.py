@@ -12,9 +12,9 @@ from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
 from billing.services.numbers import hold_numbers
-from provisioning.domain.enums import OperationKind, PauseReason, StepKind
+from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, StepKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Installation, Orphan, Region
+from provisioning.models import Cluster, Installation, Move, Orphan, Region
 from provisioning.services.operations import open_operation, supersede_operations
 from tenants import audit
 from tenants import selectors as tenancy_read
@@ -140,9 +140,17 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
         fencing_token=_FAST_FORWARDED_TOKEN,
         lease_expires_at=None,
     )
+    _forget_moves()
     hold_numbers()
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
+
+
+def _forget_moves() -> None:
+    """End all moves. What this database takes for their remains may be the cluster, so that becomes an orphan."""
+    for move in Move.objects.filter(switched_at=None, operation__state__in=OPEN_STATES).select_related("cluster"):
+        supersede_operations(move.cluster, error_code="superseded", message="Flowplane’s database was restored.")
+    Move.objects.filter(has_old_engine=True).update(has_old_engine=False)
 
 
 def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:

@@ -81,7 +81,9 @@ class CleanupResult:
 
 def _due(excluded_regions: Collection[str]) -> QuerySet[Cluster]:
     """Return the due clusters. A paused cluster's row may be older than its archive, so it waits."""
-    return Cluster.objects.filter(cleanup_due_at__lte=Now(), pause_reason="").exclude(region__in=excluded_regions)
+    rows = Cluster.objects.filter(cleanup_due_at__lte=Now(), pause_reason="").exclude(region__in=excluded_regions)
+    # Segments arrive before what refers to them.
+    return rows.exclude(moves__needs_copy=True)
 
 
 def has_due() -> bool:
@@ -102,7 +104,7 @@ def claim_due(*, excluded_regions: Collection[str] = ()) -> Cluster | None:
 
 
 def load_input(row: Cluster, now: datetime | None = None) -> CleanupInput:
-    """Return the rules for a cluster's cleanup. At most six queries."""
+    """Return the rules for a cluster's cleanup. At most five queries."""
     now = now or database_now()
     backups = list(Backup.objects.filter(cluster=row).values_list("number", "state", "release_id", "finished_at"))
     states = {state for _, state, _, _ in backups}

@@ -17,8 +17,8 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning import executor
 from provisioning.backends.engine.store import BackupStore
-from provisioning.domain.enums import BackupState
-from provisioning.models import IS_RESTORING, Backup, Cluster, Region
+from provisioning.domain.enums import OPEN_STATES, BackupState
+from provisioning.models import IS_RESTORING, Backup, Cluster, Move, Region
 from provisioning.models.stores import FolderRole, StoredFolder
 from provisioning.sql import is_unavailable
 from tenants.db_time import database_now
@@ -68,7 +68,8 @@ def _all_duties() -> list[_Duty]:
 
 def clusters_of(store: BackupStore) -> QuerySet[Cluster]:
     """Return the clusters whose folders a store should have. Any other folder that Flowplane wrote there is deleted."""
-    wanted = Q(pk__in=())
+    moving = Move.objects.filter(Q(operation__state__in=OPEN_STATES) | Q(needs_copy=True))
+    wanted = Q(pk__in=moving.values("cluster"))
     for duty in _all_duties():
         if duty.store.location == store.location:
             readers = Cluster.objects.live().filter(IS_RESTORING, region=duty.region_slug).exclude(data_source=None)

@@ -190,7 +190,12 @@ def _require_copied(row: Cluster, surplus: StoreClient, home: StoreClient) -> No
     rules = store_cleanup.load_input(row).rules
     numbers = row.backups.filter(state=BackupState.COMPLETED).values_list("number", flat=True)
     kept = tuple(f"{row.pk}/1/{number}/" for number in numbers)
+    # After a recovery from the second site, later points in the first store belong to the abandoned engine.
+    cuts = row.moves.filter(reads_second_site=True).exclude(switched_at=None).select_related("backup")
+    cut = max((it.backup.taken_at for it in cuts if it.backup and it.number == row.placement), default=rules.now)
     for path in ("1/", *(f"points/{day}/" for day in surplus.folders(f"{row.pk}/points/"))):
         for key in set(surplus.keys(f"{row.pk}/{path}")) - set(home.keys(f"{row.pk}/{path}")):
-            if key.startswith(kept) or ((point := parse_point(key)) and rules.keeps_point(point)):
+            if key.startswith(kept) or (
+                (point := parse_point(key)) and rules.keeps_point(point) and point.taken_at <= cut
+            ):
                 raise Permanent("The region’s store lacks backups or restore points that this one has, so they stay.")

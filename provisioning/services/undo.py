@@ -28,6 +28,7 @@ _IRREVERSIBLE_KINDS = frozenset(
     {
         OperationKind.REVOKE_ACCESS,
         OperationKind.RESTART,
+        OperationKind.RECOVER,
         OperationKind.RESTORE_BACKUP,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
@@ -51,6 +52,13 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
         "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "
         "restore, and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, "
         "everything since the backup is permanently lost."
+    ),
+    OperationKind.MOVE: (
+        "You can cancel the move until it switches regions, and the cluster stays where it is if a step fails. After "
+        "that, move it back."
+    ),
+    OperationKind.RECOVER: (
+        "The old engine never serves again. If its region comes back, its files are kept for an operator for 7 days."
     ),
     OperationKind.SET_ARCHIVE: "Turn point-in-time recovery off again. That restarts the engine once more.",
     OperationKind.START_NEW_ENGINE: (

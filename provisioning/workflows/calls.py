@@ -49,6 +49,8 @@ _RESTARTS: Mapping[OperationKind | None, str] = {
     OperationKind.UNDO_DELETION: "Starting: this cluster’s deletion is being undone.",
     OperationKind.START_NEW_ENGINE: "Starting: this cluster is moving to the new engine.",
     OperationKind.REVOKE_ACCESS: "Restarting: this cluster’s tokens are being revoked.",
+    OperationKind.MOVE: "Restarting: this cluster is moving to another region.",
+    OperationKind.RECOVER: "Starting: this cluster is being recovered in another region.",
     OperationKind.RESTART: "Restarting: an operator has asked for that.",
     OperationKind.RESIZE: "Restarting: this cluster is being resized.",
     OperationKind.UPGRADE: "Restarting: this cluster is being upgraded.",

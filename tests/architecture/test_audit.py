@@ -27,7 +27,7 @@ from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person, unique
-from tests.provisioning.rows import make_healthy, offer_downgrade, put_on_former_engine
+from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
 from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
 __all__ = ["view_engine"]
@@ -45,6 +45,8 @@ WITHOUT_EVENT = {
     "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/move/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/recover/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
@@ -77,6 +79,8 @@ FORMS: dict[str, dict[str, Any]] = {
         "backups_kept": 3,
         "drill_every_days": 0,
     },
+    "/clusters/<uuid:cluster_id>/move": {"region": "other"},
+    "/clusters/<uuid:cluster_id>/recover": {"region": "other"},
     "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
     "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
@@ -169,6 +173,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action in ("upgrade", "apply"):
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
+    elif action in ("move", "recover"):
+        offer_other_region(is_own_lost=action == "recover")
     elif action == "downgrade":
         offer_downgrade()
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):

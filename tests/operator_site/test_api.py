@@ -36,6 +36,7 @@ pytestmark = pytest.mark.django_db
 
 REASON = {"reason": "Sends spam."}
 BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}
+BODIES |= {"move": REASON | {"region": "x"}, "recover": REASON | {"region": "x"}, "drain": REASON | {"pace": "now"}}
 
 
 def list_requests():
@@ -84,7 +85,8 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
         assert getattr(client, method)(f"{address}?dryRun=true").json()["field"] == "dryRun"
         if method == "post" and not re.search("/notices|/fleet-upgrades", address):  # these have their own tests
             name = address.rpartition("/")[2]
-            is_allowed = role == "fleet" or (role == "support" and name not in ("resize", "upgrade"))
+            is_for_fleet = name in ("resize", "upgrade", "move", "recover") or "/regions/" in address
+            is_allowed = role == "fleet" or (role == "support" and not is_for_fleet)
             if name in ("close", "undo-closure"):
                 is_allowed = role == "support"
             body = BODIES.get(name, REASON)

@@ -59,10 +59,10 @@ def test_nothing_changes_until_the_operator_has_seen_its_impact(site, cluster, a
 def test_a_deletion_and_a_regions_state_show_their_impact_too(site, cluster, acorn):
     subscription = Subscription.objects.get(organization=acorn)
     assert "Max clusters in force" in site.get(page_of(subscription).replace("/change/", "/delete/")).text
-    question = site.post(reverse("admin:provisioning_region_act", args=["pretend", "begin-draining"]))
+    question = site.post(reverse("admin:provisioning_region_act", args=["pretend", "begin-maintenance"]))
 
-    assert (effects_in(question), "webhooks" in question.text) == ({acorn: "1 cluster: orders"}, True)
-    assert Region.objects.get(pk="pretend").draining_since is None
+    assert (effects_in(question), "backups wait" in question.text) == ({acorn: "1 cluster: orders"}, True)
+    assert Region.objects.get(pk="pretend").maintenance_since is None
     assert Subscription.objects.filter(pk=subscription.pk).exists()
 
 

@@ -178,7 +178,7 @@ def test_region_list_shows_status_with_a_constant_query_count(site: WebClient, c
     assert again == count
 
 
-def test_maintenance_and_draining_buttons_work_and_are_audited(site: WebClient, cluster: Cluster) -> None:
+def test_maintenance_buttons_work_and_are_audited(site: WebClient, cluster: Cluster) -> None:
     def act(name: str, **fields: str) -> str:
         url = reverse("admin:provisioning_region_act", args=["pretend", name])
         assert site.get(url).status_code == 405
@@ -189,15 +189,13 @@ def test_maintenance_and_draining_buttons_work_and_are_audited(site: WebClient, 
     assert Region.objects.get(pk="pretend").maintenance_note == "Until noon."
     assert "This region is already in maintenance." in act("begin-maintenance")
     assert "Maintenance of Pretend has ended" in act("end-maintenance")
-    assert "Pretend is draining and accepts no new clusters." in act("begin-draining")
     shown = page(site, "provisioning_region_relocations", "pretend")
     assert cluster.name in shown
-    assert "How to relocate" in shown
-    assert "Pretend is no longer draining." in act("end-draining")
+    assert "Outlook" in shown
     actions = AuditEvent.objects.filter(target_id="pretend", organization=None).values_list("action", flat=True)
-    kinds = ("maintenance_begun", "maintenance_ended", "draining_begun", "draining_ended")
+    kinds = ("maintenance_begun", "maintenance_ended")
     assert set(actions) == {f"operator.region.{kind}" for kind in kinds}
-    for name, slug in (("begin-nothing", "pretend"), ("begin-draining", "mars")):
+    for name, slug in (("begin-nothing", "pretend"), ("begin-maintenance", "mars")):
         assert submit(site, reverse("admin:provisioning_region_act", args=[slug, name])).status_code == 404
     assert site.get(reverse("admin:provisioning_region_relocations", args=["mars"])).status_code == 404
 

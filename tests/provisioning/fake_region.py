@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any
 from uuid import UUID
 
@@ -30,7 +30,11 @@ from provisioning.domain.spec import (
     TaskState,
 )
 from provisioning.errors import Fenced
-from tests.provisioning.fake_bucket import FakeBucket, write_point
+from tests.provisioning.fake_bucket import FakeBucket, chain_of, manifest_of, segment_key, write_point
+
+
+def _manifest_key(backup: BackupRef) -> str:
+    return f"{backup.cluster_id}/1/{backup.number}/manifest.json"
 
 
 @dataclass
@@ -65,6 +69,9 @@ class FakeCluster:
     manifest: Mapping[str, str] = field(default_factory=dict)
     drift: str = ""
     damage: str = ""
+    sealed_for: int = 0
+    # The final backup for which a move's target waits.
+    awaited: BackupRef | None = None
     # Node id -> the fault of the log that it reports.
     blocked: dict[int, NodeStatus] = field(default_factory=dict)
     # By timeline. One that is absent has neither started nor inherited any instances.
@@ -119,6 +126,7 @@ class FakeRegion:
     faults: dict[str, list[Exception]] = field(default_factory=dict)
     faults_after: dict[str, list[Exception]] = field(default_factory=dict)
     slow: bool = False
+    writes_backups: bool = False
     crash_on_start: bool = False
     crashing_release: str = ""
     damaged: int | None = None
@@ -159,6 +167,11 @@ class FakeRegion:
             else node
             for node in nodes
         )
+        if cluster.awaited and _manifest_key(cluster.awaited) not in self.store.objects:
+            nodes = tuple(replace(node, healthy=False, awaits_backup=node.running) for node in nodes)
+        elif cluster.sealed_for:
+            sealed = {"sealed_for": cluster.sealed_for, "is_sealed": True}
+            nodes, cluster.awaited = tuple(replace(node, **sealed) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
         has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
         return replace(
@@ -251,6 +264,10 @@ class FakeRegion:
             node = cluster.nodes.setdefault(node_id, FakeNode(timeline=desired.data.timeline))
             if not node.running:
                 self._launch(cluster, node, desired)
+        if desired.placement.prefetch:
+            cluster.awaited, cluster.sealed_for = desired.data.source, desired.data.timeline
+        elif desired.placement.starts_sealed:
+            cluster.sealed_for = desired.placement.sealed_for
         cluster.address = f"{desired.host_name}:26500"
         cluster.drift = ""
         cluster.manifest = desired.manifest
@@ -306,7 +323,15 @@ class FakeRegion:
         assert desired.backup is not None
         final_state = TaskState.FAILED if "backup" in self.failing else TaskState.DONE
         cluster.backups.setdefault(desired.backup.number, TaskState.RUNNING if self.slow else final_state)
+        if self.writes_backups and final_state is TaskState.DONE:
+            now = datetime.now(UTC)
+            self.store.write(segment_key(desired.cluster_id, chain_of(now), 0), b"log")
+            self.store.write(_manifest_key(desired.backup), manifest_of(now, since=now))
         self._raise("back_up", self.faults_after)
+
+    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        self._enter_cluster("set_seal", desired.cluster_id, fencing_token).sealed_for = desired.placement.sealed_for
+        self._raise("set_seal", self.faults_after)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         cluster = self._enter_cluster("restore", desired.cluster_id, fencing_token)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import timedelta
 from importlib import import_module
 from typing import Any
@@ -20,7 +21,9 @@ from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import RELEASES
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.services.new_releases import add_releases
+from provisioning.services.operator.actions import ACTIONS, perform
 from tenants.actor import Actor, PrincipalKind
+from tenants.roles import OperatorRole
 from tests.factories import Person
 from tests.provisioning.conftest import use_system_role
 
@@ -130,3 +133,10 @@ def reconcile_repeatedly(cluster: Cluster, times: int = 12) -> None:
         Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), lease_expires_at=None)
         reconciler.reconcile_once(cluster.pk)
     cluster.refresh_from_db()
+
+
+def act_on_region(name: str, slug: str, **arguments: Any) -> str:
+    """Run an operator's action, and return its notes."""
+    action = next(action for action in ACTIONS if (action.target, action.name) == ("region", name))
+    actor = replace(OPERATOR, operator_roles=frozenset(OperatorRole))
+    return " ".join(perform(action, actor=actor, target_id=slug, reason="A flood.", **arguments).notes)

@@ -25,6 +25,7 @@ from provisioning.models import (
     MaintenanceWindow,
     Operation,
     PendingMaintenance,
+    Region,
     Release,
 )
 from provisioning.policy.maintenance import GRACE, NOTICE
@@ -106,3 +107,10 @@ def make_fleet_upgrade(cluster: Cluster, state: str = "completed") -> FleetUpgra
     upgrade = FleetUpgrade.objects.create(release_id=CURRENT_RELEASE, reason="A fix", state=state, wave=1, waves=waves)
     upgrade.members.create(cluster=cluster, wave=1, source=PREVIOUS_RELEASE, target=CURRENT_RELEASE, status="passed")
     return upgrade
+
+
+def offer_other_region(*, is_own_lost: bool = False) -> None:
+    """Add a region to which the clusters of `pretend` can go without a DNS record."""
+    Region.objects.create(slug="other", name="Other", backend="pretend", domain=Region.objects.get(pk="pretend").domain)
+    if is_own_lost:
+        Region.objects.filter(pk="pretend").update(lost_since=Now(), unreachable_since=Now())

@@ -9,7 +9,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from django.conf import settings
 from django.core.management import call_command
 from django.core.management.base import CommandError
 from django.db import connection
@@ -30,7 +29,7 @@ from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
 from tests.provisioning.fake_region import FakeRegion
-from tests.provisioning.helpers import reconcile_repeatedly
+from tests.provisioning.helpers import act_on_region, reconcile_repeatedly
 from tests.provisioning.rows import make_backup, make_healthy
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
@@ -282,16 +281,8 @@ def test_scheduled_backups_wait_until_maintenance_ends(team: Person, region: Fak
     assert schedules.start_due_backups() == 1
 
 
-@pytest.mark.parametrize(
-    ("actions", "states"),
-    [
-        ((regions.start_maintenance, regions.end_maintenance), (RegionState.MAINTENANCE, RegionState.OPEN)),
-        ((regions.start_draining, regions.stop_draining), (RegionState.DRAINING, RegionState.OPEN)),
-    ],
-)
-def test_repeating_a_state_change_is_a_conflict(
-    region: FakeRegion, actions: tuple[Callable[..., Region], ...], states: tuple[RegionState, ...]
-) -> None:
+def test_repeating_a_state_change_is_a_conflict(region: FakeRegion) -> None:
+    actions, states = (regions.start_maintenance, regions.end_maintenance), (RegionState.MAINTENANCE, RegionState.OPEN)
     with pytest.raises(Conflict):
         actions[1](actor=SYSTEM, slug="pretend")
     for action, state in zip(actions, states, strict=True):
@@ -306,7 +297,7 @@ def test_repeating_a_state_change_is_a_conflict(
 def test_draining_region_rejects_new_clusters_and_manages_existing_ones(team: Person, region: FakeRegion) -> None:
     cluster = create(team).cluster
     reconcile_repeatedly(cluster)
-    regions.start_draining(actor=SYSTEM, slug="pretend")
+    act_on_region("drain", "pretend", pace="windows")
     with pytest.raises(InvalidSpec, match="has been draining since"):
         create(team, name="next")
     services.suspend_cluster(actor=team.actor, cluster_id=cluster.pk)
@@ -318,39 +309,9 @@ def test_draining_region_rejects_new_clusters_and_manages_existing_ones(team: Pe
 
 def test_closed_region_stays_closed_after_draining(region: FakeRegion) -> None:
     update_region(is_open=False)
-    regions.start_draining(actor=SYSTEM, slug="pretend")
-    assert regions.stop_draining(actor=SYSTEM, slug="pretend").state is RegionState.CLOSED
-
-
-def test_each_cluster_gets_relocation_instructions(
-    team: Person, make_region: RegionFactory, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    names = ("plain", "backed up", "deleting", "suspended")
-    plain, kept, deleting, suspended = (make_healthy(create(team, name=name).cluster) for name in names)
-    backup = make_backup(kept)
-    services.drill_backup(actor=team.actor, backup_id=backup.pk)
-    services.request_deletion(actor=team.actor, cluster_id=deleting.pk)
-    services.suspend_cluster(actor=team.actor, cluster_id=suspended.pk)
-    store = settings.BACKUP_STORE
-    monkeypatch.setattr(settings, "BACKUP_STORE", {})
-    assert "no backup store" in relocation_instructions()["plain"]
-    monkeypatch.setattr(settings, "BACKUP_STORE", store)
-    assert relocation_instructions()["plain"].startswith("It cannot be moved until another region accepts new")
-    make_region("berlin")
-    with CaptureQueriesContext(connection) as queries:
-        found = relocation_instructions()
-    assert len(queries) == 3, "two queries, plus one by this test"
-    assert found["plain"].startswith("The owner must back it up, create a cluster from the backup in berlin")
-    assert "take a new backup" in found["backed up"]
-    assert found["deleting"].startswith("No action needed: it will be deleted after")
-    assert found["suspended"].startswith("The owner must resume it, back it up")
-    drill = next(text for name, text in found.items() if name.startswith("drill"))
-    assert drill.startswith("No action needed: it is a temporary copy")
-    assert plain.region_id == "pretend"
-
-
-def relocation_instructions() -> dict[str, str]:
-    return {relocation.row.name: relocation.instructions for relocation in regions.list_relocations(get_region(), 10)}
+    act_on_region("drain", "pretend", pace="windows")
+    act_on_region("stop-draining", "pretend")
+    assert get_region().state is RegionState.CLOSED
 
 
 # --- Reachability ----------------------------------------------------------------------------------------------------

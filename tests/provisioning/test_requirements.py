@@ -6,6 +6,7 @@ from provisioning import selectors, services
 from provisioning.models import Channel, Cluster, Region
 from provisioning.reconciler import periodic
 from provisioning.services import regions
+from provisioning.services.moves.draining import list_relocations
 from provisioning.services.undo import soft_delete_cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -51,7 +52,7 @@ def test_a_restore_into_another_cluster_carries_the_labels(alice, german):
 
 
 def test_advice_and_the_form_name_only_regions_with_the_labels(browser, alice, german):
-    assert "must have country=de" in regions.list_relocations(german.region, 1)[0].instructions
+    assert "not labelled country=de" in list_relocations(german.region, 1)[0].outlook
     form = browser(alice).get("/clusters/new", {"from_backup": make_backup(german).pk}).context["form"]
     assert [slug for slug, _ in form.fields["region"].choices] == ["pretend"]
 

@@ -21,6 +21,13 @@
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
 {{- if .Values.fromSingleNode }}{{ $_ := set $settings "FROM_SINGLE_NODE" "yes" }}{{ end -}}
+{{- with .Values.placement -}}
+{{- $_ := set $settings "PLACEMENT" (int64 .number | toString) -}}
+{{- with .ownerUrl }}{{ $_ := set $settings "OWNER_URL" . }}{{ end -}}
+{{- with .earlierAudiences }}{{ $_ := set $settings "EARLIER_AUDIENCES" (join "," .) }}{{ end -}}
+{{- with int64 .sealedFor }}{{ $_ := set $settings "SEALED_FOR" . }}{{ end -}}
+{{- with int64 .prefetch }}{{ $_ := set $settings "PREFETCH" . }}{{ end -}}
+{{- end -}}
 {{- if include "engine-cluster.isReplicated" . -}}
 {{- $_ := set $settings "LOG_SERVERS" (include "engine-cluster.logAddresses" (dict "root" . "port" 4222)) -}}
 {{- $_ := set $settings "LOG_ROUTES" (include "engine-cluster.logAddresses" (dict "root" . "port" 6222)) -}}

@@ -248,6 +248,38 @@ groups:
           concern: unverified
           summary: The region {{ $labels.region }} cannot pull a release's image. See the pods in fp-image-checks.
           runbook: docs/runbook.md#alerts
+      - alert: FlowplaneMoveFailed
+        expr: max without (instance, pod) (flowplane_concerns{concern="move_failed"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          concern: move_failed
+          summary: A move from {{ $labels.region }} has failed within the last day.
+          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+      - alert: FlowplaneMoveRemains
+        expr: max without (instance, pod) (flowplane_concerns{concern="move_remains"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          concern: move_remains
+          summary: What moves to {{ $labels.region }} have left behind cannot be copied or deleted.
+          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+      - alert: FlowplaneRegionNotDrained
+        expr: max without (instance, pod) (flowplane_concerns{concern="undrained"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          concern: undrained
+          summary: Clusters are still in {{ $labels.region }} after its deadline.
+          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
+      - alert: FlowplaneClustersLost
+        expr: max without (instance, pod) (flowplane_concerns{concern="lost"}) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          concern: lost
+          summary: Clusters of the lost region {{ $labels.region }} have not been recovered.
+          runbook: docs/runbook.md#a-move-or-recovery-does-not-finish
       - alert: FlowplaneClustersBehind
         expr: max without (instance, pod) (flowplane_concerns{concern="behind"}) > 0
         for: 14d

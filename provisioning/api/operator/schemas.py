@@ -92,7 +92,7 @@ class FleetRegionSchema(ResponseSchema):
     id = serializers.CharField(source="slug")
     name = serializers.CharField()
     backend = serializers.CharField()
-    state = serializers.CharField(help_text="`open`, `closed`, `draining` or `maintenance`.")
+    state = serializers.CharField(help_text="`open`, `closed`, `draining`, `maintenance` or `lost`.")
     labels = serializers.ListField(child=serializers.CharField())
     cluster_count = serializers.IntegerField()
     max_clusters = serializers.IntegerField(allow_null=True)

@@ -82,7 +82,7 @@ def action_route(action: OperatorAction) -> URLPattern:
         )
         @accepts(DryRunQuery)
         @idempotent()
-        def post(self, request: Request, object_id: UUID) -> Response:
+        def post(self, request: Request, object_id: UUID | str) -> Response:
             run = perform(
                 action,
                 actor=self.actor,
@@ -94,7 +94,7 @@ def action_route(action: OperatorAction) -> URLPattern:
                 ActionResultSchema.build(run), status.HTTP_200_OK if run.is_dry_run else status.HTTP_202_ACCEPTED
             )
 
-    return path(f"{action.target}s/<uuid:object_id>/{action.name}", ActionView.as_view())
+    return path(f"{action.target}s/<{action.id_converter}:object_id>/{action.name}", ActionView.as_view())
 
 
 def control_route(name: str, service: Callable[..., Any], description: str) -> URLPattern:

@@ -122,6 +122,7 @@ class ClusterSchema(ResponseSchema):
         allow_blank=True,
         help_text="Empty unless an operator has suspended this cluster.",
     )
+    recovers_automatically = serializers.BooleanField(source="row.recovers_automatically")
     is_protected = serializers.BooleanField(source="row.is_protected")
     delete_after = serializers.DateTimeField(allow_null=True)
     spec_generation = serializers.IntegerField(source="row.spec_generation")

@@ -92,6 +92,9 @@ class ClusterChange(StrictSerializer):
 
     name = NameField(required=False, allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT, required=False)
+    recovers_automatically = serializers.BooleanField(
+        required=False, help_text="Whether it is recovered unasked if its region is lost. That needs `archive_days`."
+    )
     is_protected = serializers.BooleanField(required=False, help_text="Turning it off needs `clusters:delete`.")
     backup_every_hours = _schedule_field(
         "backup_every_hours",

@@ -126,6 +126,18 @@ class LogArchive:
         return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
 
     @_limit_readers()
+    def find_last(self) -> RestorePoint | None:
+        """Return the newest restore point that can be read, or None if there is none."""
+        points = _Points(self._bucket, self._cluster_id)
+        point = points.last_before(None)
+        while point is not None:
+            with suppress(DamagedManifest):
+                manifest = self._read(point)[1]
+                return RestorePoint(point.taken_at, manifest.release, manifest.partitions, None, point)
+            point = points.last_before(point.taken_at)
+        return None
+
+    @_limit_readers()
     def pin(self, point: RestorePoint, number: int) -> None:
         """Store a time as the backup with this new number. The cleanup then keeps its segments. Two requests."""
         document = json.loads(self._read(point.source)[0]) | {"until": (point.at - EPOCH) // MILLISECOND}

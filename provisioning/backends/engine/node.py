@@ -5,14 +5,14 @@ Only the codes listed here are passed on. Text from the node never is, because i
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from http import HTTPStatus
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import BackupRef, DesiredData, TaskState
+from provisioning.domain.spec import BackupRef, DesiredData, DesiredPlacement, ObservedNode, TaskState
 
 # A node responds within milliseconds, even under load.
 TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
@@ -75,6 +75,7 @@ class NodeStatus(StrEnum):
 
     SERVING = "serving"
     STARTING = "starting"
+    AWAITING_BACKUP = "awaiting_backup"
     STOPPING = "stopping"
     DISK_LOW = "disk_low"
     DISK_FULL = "disk_full"
@@ -99,6 +100,7 @@ class NodeStatus(StrEnum):
 _STATUS_MESSAGES = {
     NodeStatus.SERVING: "",
     NodeStatus.STARTING: "The engine is reading its data.",
+    NodeStatus.AWAITING_BACKUP: "The engine is waiting for the last changes from the previous region.",
     NodeStatus.STOPPING: "The engine is stopping.",
     NodeStatus.DISK_LOW: (
         "The engine's disk is nearly full. Running instances continue, but new work is rejected until an "
@@ -139,7 +141,7 @@ class NodeReport:
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
         partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
-        has_caught_up: as in `ObservedNode`.
+        has_caught_up, sealed_for, is_sealed: as in `ObservedNode`.
     """
 
     status: NodeStatus
@@ -150,6 +152,13 @@ class NodeReport:
     partitions: int = 0
     open_partitions: int = 0
     has_caught_up: bool = False
+    sealed_for: int = 0
+    is_sealed: bool = False
+
+    def add_move(self, node: ObservedNode) -> ObservedNode:
+        """Return an observed node with its part in a move."""
+        awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
+        return replace(node, sealed_for=self.sealed_for, is_sealed=self.is_sealed, awaits_backup=awaits_backup)
 
     def has_all_leaders(self, desired_partitions: int) -> bool:
         """Return whether all its partitions accept commands. While a cluster grows, it may run fewer than desired."""
@@ -192,6 +201,8 @@ class Node:
                 partitions=len(body.get("partitions", ())),
                 open_partitions=int(body.get("open_partitions", 0)),
                 has_caught_up=body["state"] == NodeStatus.SERVING,
+                sealed_for=int(body.get("sealed_for", 0)),
+                is_sealed=body.get("is_sealed") is True,
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
@@ -216,6 +227,10 @@ class Node:
         """
         fallback = (TaskState.RUNNING, "The engine is slow to respond.") if is_serving else (TaskState.DONE, "")
         return self._progress(_restore_path(data), "The engine is fetching the backup.") or fallback
+
+    def set_seal(self, placement: DesiredPlacement, number: int) -> None:
+        """See `ClusterBackend`."""
+        self._command(f"{'seal' if placement.sealed_for == number else 'unseal'}?for={number}")
 
     def delete_previous(self) -> None:
         """Delete the node's rollback data."""

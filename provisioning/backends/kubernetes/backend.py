@@ -302,6 +302,10 @@ class KubernetesBackend:
             self._apply_all(desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed))
             self._delete_pods(fenced, failed)
 
+    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        """See `ClusterBackend`."""
+        self._node(self._acquire(desired, fencing_token), node_id).set_seal(desired.placement, number)
+
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         fenced = self._acquire(desired, fencing_token)

@@ -171,6 +171,8 @@ class Charts:
         # The region's values may still describe the shared store.
         if self._settings.store and not self._settings.store.is_shared:
             fixed["backupStore"] = {**self._store_values(desired), "existingSecret": ""}
+        if supports(desired.release.version, Feature.MOVES):
+            fixed["placement"] = _placement_values(desired)
         return _merge(values, _merge(self._settings.values, fixed))
 
     def _cpu_request(self, desired: DesiredCluster) -> int:
@@ -257,6 +259,17 @@ class Charts:
                 internal=f"missing: {', '.join(sorted(missing))}",
             )
         return rendered
+
+
+def _placement_values(desired: DesiredCluster) -> dict[str, Any]:
+    placement, own_id = desired.placement, str(desired.cluster_id)
+    return {
+        "number": placement.number,
+        "ownerUrl": placement.owner_url.replace(own_id, CLUSTER_ID),
+        "earlierAudiences": [audience.replace(own_id, CLUSTER_ID) for audience in placement.earlier_audiences],
+        "sealedFor": placement.sealed_for if placement.starts_sealed else 0,
+        "prefetch": placement.prefetch,
+    }
 
 
 def _kube_version_option(chart: Path) -> tuple[str, ...]:

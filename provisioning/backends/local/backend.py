@@ -28,6 +28,7 @@ from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
+from provisioning.backends.local.status import forget_reports
 from provisioning.backends.local.store_access import LocalStoreAccess
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
@@ -220,6 +221,15 @@ class LocalBackend:
             self.start(desired, desired.node_ids, fencing_token=fencing_token)
 
     @translate_os_errors()
+    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        """See `ClusterBackend`."""
+        self._require_region()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            node_of(cluster.node(node_id)).set_seal(desired.placement, number)
+            forget_reports(cluster.nodes())
+
+    @translate_os_errors()
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         self._require_region()
@@ -305,7 +315,7 @@ class LocalBackend:
         is_up = observed.running and all(node.responds for node in observed.nodes)
         if is_up and needs_renewal(KeyPairFiles(cluster.tls), desired, self._settings):
             observed = replace(observed, drift=CERTIFICATE_DRIFT)
-        if not observed.available or observed.endpoint is None:
+        if not observed.available or observed.endpoint is None or observed.sealed_for:
             return observed
         failure = find_client_failure(observed.endpoint.grpc, self._settings.ca_cert)
         return replace(observed, client_failure=failure)

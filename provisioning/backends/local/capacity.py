@@ -49,13 +49,14 @@ def check_capacity(
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
     replicas = desired.size.replication_factor
-    ports = complete_ports(read_ports(cluster.ports), replicas, region, settings.ports)
+    ports = complete_ports(read_ports(cluster.ports), desired, settings)
     if any(find_running(node) for node in cluster.nodes()):
         # The running nodes listen on the shared client port and on their own ports.
         log_nodes = [node.node_id for node in starting if node.node_id < replicas]
         require_free(port for node_id in log_nodes for port in (ports.log_server(node_id), ports.log_route(node_id)))
     else:
-        require_free(ports.all)
+        # A move's source keeps the client port until it is sealed.
+        require_free(ports.all if desired.placement.prefetch else sorted({ports.grpc, *ports.all}))
     return ports
 
 
@@ -76,18 +77,16 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
     nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
     if desired.size.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
         _require_disk(desired, nodes, region)
-    _reserve_ports(desired, cluster, region, settings)
+    _reserve_ports(desired, cluster, settings)
     held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.size.disk_mib, own_disk_mib)}
     write_json(cluster.reservation, held | {"nodes": desired.size.nodes})
 
 
-def _reserve_ports(
-    desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings
-) -> None:
+def _reserve_ports(desired: DesiredCluster, cluster: ClusterFolder, settings: LocalSettings) -> None:
     """Give a single node's cluster the further ports that replicas need."""
     if (assigned := read_ports(cluster.ports)) is None:
         return
-    ports = complete_ports(assigned, desired.size.replication_factor, region, settings.ports)
+    ports = complete_ports(assigned, desired, settings)
     if ports != assigned:
         require_free(port for port in ports.all if port != ports.grpc)
         write_json(cluster.ports, read_json(cluster.ports) | ports.to_record(), is_durable=True)
@@ -128,7 +127,7 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
     _require_disk(desired, map(successor.node, desired.node_ids), region)
     # The new engine inherits one block of ports. A replicated log needs more.
     if (inherited := read_ports(successor.ports) or read_ports(former.ports)) is not None:
-        complete_ports(inherited, desired.size.replication_factor, region, settings.ports)
+        complete_ports(inherited, desired, settings)
 
 
 def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0) -> None:

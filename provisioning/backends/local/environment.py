@@ -12,7 +12,7 @@ from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
+from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, DesiredPlacement
 
 VIEW_MEMORY_MIB = 64
 
@@ -45,6 +45,8 @@ def build_environment(
             values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
     if supports(desired.release.version, Feature.LIMITS):
         values["MEMORY_SIZE"] = desired.size.memory_mib
+    if supports(desired.release.version, Feature.MOVES):
+        values |= _placement_values(desired.placement)
     if settings.log_server_program:
         values["LOG_SERVER_PROGRAM"] = settings.log_server_program
     if desired.size.partitions > 1:
@@ -72,6 +74,16 @@ def _key_variables(desired: DesiredCluster, cluster: ClusterFolder, store: Backu
         "FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY": store.access_key or NO_KEY,
         "FLOWPLANE_ENGINE_BACKUP_SECRET_KEY": store.secret_key or NO_KEY,
     }
+
+
+def _placement_values(placement: DesiredPlacement) -> dict[str, object]:
+    optional = {
+        "OWNER_URL": placement.owner_url,
+        "EARLIER_AUDIENCES": ",".join(placement.earlier_audiences),
+        "SEALED_FOR": placement.sealed_for if placement.starts_sealed else 0,
+        "PREFETCH": placement.prefetch,
+    }
+    return {"PLACEMENT": placement.number, **{name: value for name, value in optional.items() if value}}
 
 
 def _replication_values(

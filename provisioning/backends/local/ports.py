@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from provisioning.backends.local.files import read_json
-from provisioning.backends.local.layout import PORTS_PER_BLOCK, PortBlock, RegionFolder
+from provisioning.backends.local.layout import PORTS_PER_BLOCK, PortBlock
+from provisioning.backends.local.settings import LocalSettings
+from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, PortTaken
 
 LOOPBACK = "127.0.0.1"
@@ -19,13 +21,17 @@ LOOPBACK = "127.0.0.1"
 
 @dataclass(frozen=True, slots=True)
 class ClusterPorts:
-    """A cluster's blocks of ports. Clients use the first port, and each log server of a replicated log the next two."""
+    """A cluster's blocks of ports. Clients use the first port, and each log server of a replicated log the next two.
+
+    A cluster that has moved keeps the `client` port from its first region instead.
+    """
 
     blocks: tuple[PortBlock, ...]
+    client: int = 0
 
     @property
     def grpc(self) -> int:
-        return self.blocks[0].grpc
+        return self.client or self.blocks[0].grpc
 
     @property
     def all(self) -> list[int]:
@@ -41,7 +47,8 @@ class ClusterPorts:
 
     def to_record(self) -> dict[str, Any]:
         first, *others = (block.first for block in self.blocks)
-        return {"first": first, "log_blocks": others} if others else {"first": first}
+        record = {"first": first, "log_blocks": others, "client": self.client}
+        return {name: value for name, value in record.items() if value}
 
 
 def read_ports(path: Path) -> ClusterPorts | None:
@@ -49,10 +56,11 @@ def read_ports(path: Path) -> ClusterPorts | None:
     content = read_json(path)
     if content.get("first") is None:
         return None
-    return ClusterPorts(tuple(PortBlock(int(first)) for first in (content["first"], *content.get("log_blocks", ()))))
+    blocks = tuple(PortBlock(int(first)) for first in (content["first"], *content.get("log_blocks", ())))
+    return ClusterPorts(blocks, int(content.get("client", 0)))
 
 
-def complete_ports(assigned: ClusterPorts | None, replicas: int, region: RegionFolder, allowed: range) -> ClusterPorts:
+def complete_ports(assigned: ClusterPorts | None, desired: DesiredCluster, settings: LocalSettings) -> ClusterPorts:
     """Return the assigned ports, with as many free blocks added as the cluster lacks. Reserves nothing.
 
     A cluster that has moved from a former engine has only its client port so far.
@@ -61,12 +69,13 @@ def complete_ports(assigned: ClusterPorts | None, replicas: int, region: RegionF
         NoCapacity: the region's range has too few free blocks.
     """
     blocks = assigned.blocks if assigned else ()
-    missing = ceil((1 + 2 * replicas) / PORTS_PER_BLOCK) - len(blocks)
+    client, allowed = desired.placement.client_port, settings.ports
+    missing = ceil((1 + 2 * desired.size.replication_factor) / PORTS_PER_BLOCK) - len(blocks)
     if missing <= 0:
-        return ClusterPorts(blocks)
-    taken = {
-        block for path in region.state_files("ports.json") if (ports := read_ports(path)) for block in ports.blocks
-    }
+        return ClusterPorts(blocks, client)
+    paths = (path for region in settings.list_regions() for path in region.state_files("ports.json"))
+    taken = {block for path in paths if (ports := read_ports(path)) for block in ports.blocks}
+    taken |= set(map(PortBlock, settings.list_client_ports()))
     candidates = map(PortBlock, range(allowed.start, allowed.stop - PORTS_PER_BLOCK + 1, PORTS_PER_BLOCK))
     free = tuple(islice((block for block in candidates if block not in taken and _is_free(block)), missing))
     if len(free) < missing:
@@ -76,7 +85,7 @@ def complete_ports(assigned: ClusterPorts | None, replicas: int, region: RegionF
             "FLOWPLANE_ENGINE_PORTS to a larger range.",
             resource="ports",
         )
-    return ClusterPorts(blocks + free)
+    return ClusterPorts(blocks + free, client)
 
 
 def require_free(ports: Iterable[int]) -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.local.layout import RegionFolder
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +25,8 @@ class LocalSettings:
         log_server_program: the operator's own nats-server. If empty, each release runs the one that it came with.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
+        machine_home: holds the folders of all regions that share this machine's ports, or None if there is only this.
+        list_client_ports: returns the ports that clients know, also those of a region whose folder is lost.
     """
 
     region_home: Path
@@ -37,3 +40,15 @@ class LocalSettings:
     log_server_program: str = ""
     address: str = "localhost"
     store: BackupStore | None = None
+    machine_home: Path | None = None
+    list_client_ports: Callable[[], set[int]] = set
+
+    def list_regions(self) -> list[RegionFolder]:
+        """Return the regions on this machine, in the same order for each of them."""
+        others = (path.parent for path in self.machine_home.glob("*/engines")) if self.machine_home else ()
+        return [RegionFolder(path) for path in sorted({self.region_home, *others})]
+
+    @property
+    def capacity_lock(self) -> Path:
+        """The lock under which any region on this machine assigns resources."""
+        return self.list_regions()[0].capacity_lock

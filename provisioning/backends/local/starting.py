@@ -69,7 +69,7 @@ class EngineStarter:
         if access.has_key_file(self.desired.release.version):
             store_key = access.prepare_start(self.desired.cluster_id, read_key_file(self.cluster))
         # The nodes must be running before the next capacity check, or two engines could get the same resources.
-        with exclusive_lock(self.region.capacity_lock):
+        with exclusive_lock(self.settings.capacity_lock):
             with ExitStack() as locks:
                 for node in nodes:
                     locks.enter_context(_holding_lock(node))
@@ -89,7 +89,7 @@ class EngineStarter:
         if any(record and record.stopping_seconds(node) is None for node, record in others):
             self._require_shared_files()
         load_authority(self.settings.ca_cert, self.settings.ca_key)
-        with exclusive_lock(self.region.capacity_lock):
+        with exclusive_lock(self.settings.capacity_lock):
             capacity.reserve(self.desired, self.cluster, self.region, self.settings)
 
     def renew_certificate(self, authority: Authority) -> None:

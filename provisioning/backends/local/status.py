@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import asdict, fields, replace
 
@@ -26,6 +27,12 @@ def save_report(node: NodeFolder, process: ProcessId, report: NodeReport) -> Non
     except OSError:
         with suppress(OSError):
             node.status.unlink()
+
+
+def forget_reports(nodes: Iterable[NodeFolder]) -> None:
+    """Delete saved statuses that are known to be outdated."""
+    for node in nodes:
+        node.status.unlink(missing_ok=True)
 
 
 def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float]:

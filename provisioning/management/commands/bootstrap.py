@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from django.conf import settings
@@ -17,6 +17,7 @@ from provisioning.backends.local.layout import create_region
 from provisioning.domain.catalogue import (
     CHANNELS,
     DEFAULT_REGION,
+    DNS_LABEL,
     INVALID_DOMAIN_MESSAGE,
     SIZES,
     UNUSED_FIELDS_WARNING,
@@ -33,6 +34,8 @@ from tenants import services as tenancy
 
 logger = logging.getLogger(__name__)
 
+MAX_SLUG_LENGTH = 32
+
 
 class Command(BaseCommand):
     """Run once after `migrate`."""
@@ -42,6 +45,7 @@ class Command(BaseCommand):
     def add_arguments(self, parser: CommandParser) -> None:
         """Allow a Kubernetes region as the first region. Inside a pod, a local engine would be lost with the pod."""
         parser.add_argument("--kubernetes-region", metavar="SLUG", help="create this region instead of the local one")
+        parser.add_argument("--local-region", metavar="SLUG", help="add a further region on this machine")
         parser.add_argument("--region-name", metavar="NAME", help="display name (default: SLUG)")
         parser.add_argument("--region-domain", metavar="DOMAIN", help="its engines are <cluster id>.DOMAIN")
         parser.add_argument("--without-prices", action="store_true", help="give a new installation no price books")
@@ -49,6 +53,10 @@ class Command(BaseCommand):
     def handle(self, *args: Any, **options: Any) -> None:
         """Insert missing rows, and publish the public keys to the regions."""
         region = _initial_region(options["kubernetes_region"], options["region_name"], options["region_domain"])
+        if slug := options["local_region"]:
+            if options["kubernetes_region"] or not DNS_LABEL.fullmatch(slug) or len(slug) > MAX_SLUG_LENGTH:
+                raise CommandError("--local-region: Give one region, with a short name such as second.")
+            region = replace(DEFAULT_REGION, slug=slug, name=options["region_name"] or slug)
         with transaction.atomic():
             # An upgrade must not start to charge anybody.
             gets_prices = not options["without_prices"] and not Plan.objects.exists()

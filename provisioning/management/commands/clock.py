@@ -41,6 +41,7 @@ from provisioning.services import (
 from provisioning.services.closing import progress as closing
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
+from provisioning.services.moves import draining, lost_regions, remains
 from provisioning.sql import is_unavailable
 from tenants import idempotency, mail
 from tenants import services as tenancy
@@ -51,6 +52,7 @@ logger = logging.getLogger(__name__)
 
 TICK_SECONDS = 1.0
 MAIL_EVERY_SECONDS = 5.0
+MOVES_EVERY_SECONDS = 5.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
@@ -99,6 +101,10 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, BackgroundTask(mail.deliver_bulk, is_due=mail.has_due_bulk)),
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
+            (MOVES_EVERY_SECONDS, BackgroundTask(lost_regions.recover_due, is_due=lost_regions.has_due)),
+            (MOVES_EVERY_SECONDS, BackgroundTask(remains.clear_due, is_due=remains.has_due)),
+            (MOVES_EVERY_SECONDS, BackgroundTask(remains.write_due_owners, is_due=remains.has_due_owners)),
+            (SCHEDULES_EVERY_SECONDS, draining.plan_moves),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
             (STORES_EVERY_SECONDS, BackgroundTask(stores.StoreWatch())),

@@ -20,7 +20,7 @@ from provisioning.domain.enums import BackupState
 from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import IS_MANAGED, Backup, Cluster, Orphan
+from provisioning.models import IS_MANAGED, Backup, Cluster, Move, Orphan
 from provisioning.services import stale_database
 from provisioning.services.backups import purge_backups
 from provisioning.services.changes import save_change
@@ -135,7 +135,11 @@ def _find_remainder(organization: Organization) -> str:
     if backups.exists() or clusters.filter(is_stored).exists():
         return "The backup store has not deleted everything yet."
     orphans = Orphan.objects.filter(Q(organization=organization) | Q(cluster_id__in=clusters.values("pk")))
-    return "A region still has resources of a deleted cluster." if orphans.filter(ended_at=None).exists() else ""
+    # What a lost region has becomes an orphan if that ever returns.
+    has_remains = Q(has_old_engine=True, old_region__lost_since=None) | ~Q(published_name="")
+    moves = Move.objects.for_organization(organization.pk).filter(has_remains)
+    is_left = orphans.filter(ended_at=None).exists() or moves.exists()
+    return "A region still has resources of a deleted cluster." if is_left else ""
 
 
 def _settle(closure: Closure) -> None:

@@ -52,6 +52,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.WaveMember", "", "cluster__organization"),
     OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),
     OwnedTable("provisioning.PendingMaintenance", "pending maintenance"),
+    OwnedTable("provisioning.Move", ""),
     OwnedTable("provisioning.SleepCalendar", "sleep calendars"),
     OwnedTable("provisioning.SleepState", "sleep states"),
     OwnedTable("provisioning.OperationStep", "operation steps"),

@@ -14,6 +14,7 @@ from provisioning.policy.maintenance import MaintenanceKind
 from provisioning.policy.waves import FleetState
 from provisioning.selectors import load_situation
 from provisioning.services import clusters
+from provisioning.services.moves.requests import move_cluster
 from tenants.actor import Actor
 
 
@@ -54,8 +55,15 @@ def _start_upgrade(actor: Actor, row: PendingMaintenance) -> Operation:
     return change(actor=actor, cluster_id=row.cluster_id, release=row.target, without_backup=not has_store)
 
 
+def _start_move(actor: Actor, row: PendingMaintenance) -> Operation:
+    operation = move_cluster(actor=actor, cluster_id=row.cluster_id)
+    row.target = operation.changes["region"][1]
+    return operation
+
+
 # Each requests its kind's operation, and may set `row.target`. The organization and the cluster are locked. The actor
 # is the system, or whoever applies it now. A `ControlPlaneError` is shown to the team, and the start is tried again.
 STARTERS: dict[str, Callable[[Actor, PendingMaintenance], Operation]] = {
     MaintenanceKind.UPGRADE: _start_upgrade,
+    MaintenanceKind.MOVE: _start_move,
 }

@@ -12,8 +12,11 @@ from django.db import transaction
 from common.errors import Conflict, NotFound
 from provisioning import selectors as read
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster
+from provisioning.models import Cluster, Region
+from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.services import clusters
+from provisioning.services.moves import draining, lost_regions
+from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator import closures, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within
 from tenants import audit, mail
@@ -44,7 +47,7 @@ class OperatorAction:
         is_relevant: whether the target's page gets a button.
     """
 
-    model: type[Cluster | Organization | Credential | User]
+    model: type[Cluster | Region | Organization | Credential | User]
     name: str
     apply: Callable[..., None]
     title: str
@@ -58,6 +61,11 @@ class OperatorAction:
     def target(self) -> str:
         """The kind of its target, such as `cluster`."""
         return self.model.__name__.lower()
+
+    @property
+    def id_converter(self) -> str:
+        """The path converter for its target's id."""
+        return "slug" if self.model is Region else "uuid"
 
     @property
     def key(self) -> str:
@@ -99,6 +107,9 @@ def _is_running(row: Cluster) -> bool:
     return row.lifecycle == Lifecycle.RUNNING
 
 
+_TARGET = ActionArgument(
+    "region", "Region", lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)]
+)
 _NEW_TOKENS = "Each engine concerned restarts, and then rejects all earlier tokens."
 
 ACTIONS = (
@@ -229,6 +240,71 @@ ACTIONS = (
         is_relevant=lambda row: not row.deleted_at,
     ),
     OperatorAction(
+        Cluster,
+        "move",
+        lambda run, row, region: run.change(move_cluster, row, region=region),
+        title="Move cluster",
+        sentence="asked to move the cluster",
+        description="It moves now, with its address, credentials, data and backups. Its clients pause briefly.",
+        is_relevant=lambda row: row.lifecycle != Lifecycle.DELETED and not row.is_lost,
+        roles=(OperatorRole.FLEET,),
+        arguments=(_TARGET,),
+    ),
+    OperatorAction(
+        Cluster,
+        "recover",
+        lambda run, row, region: run.change(recover_cluster, row, region=region),
+        title="Recover cluster",
+        sentence="asked to recover the cluster",
+        description="It starts in another region from its newest data in the store, whatever its team has chosen.",
+        is_relevant=lambda row: row.is_lost,
+        roles=(OperatorRole.FLEET,),
+        arguments=(_TARGET,),
+    ),
+    OperatorAction(
+        Region,
+        "drain",
+        draining.start_draining,
+        title="Drain region",
+        sentence="started draining the region",
+        description="It accepts no new clusters, and its clusters move to other regions. With the pace “windows”, they "
+        "do so in their maintenance windows after a week’s notice; with “now”, at once. Their teams get a mail.",
+        is_relevant=lambda row: not row.lost_since,
+        roles=(OperatorRole.FLEET,),
+        arguments=(ActionArgument("pace", "Pace", lambda _actor, _row: list(draining.PACES)),),
+    ),
+    OperatorAction(
+        Region,
+        "stop-draining",
+        draining.stop_draining,
+        title="Stop draining",
+        sentence="stopped draining the region",
+        description="It is open or closed as it was before.",
+        is_relevant=lambda row: row.draining_since,
+        roles=(OperatorRole.FLEET,),
+    ),
+    OperatorAction(
+        Region,
+        "declare-lost",
+        lost_regions.declare_lost,
+        title="Declare region lost",
+        sentence="declared the loss of the region",
+        description="Its clusters are recovered in other regions, and lose what they had not archived. That cannot be "
+        "undone, so first check that clients cannot reach them either. Teams get a public service notice and a mail.",
+        is_relevant=lambda row: row.unreachable_since,
+        roles=(OperatorRole.FLEET,),
+    ),
+    OperatorAction(
+        Region,
+        "declare-back",
+        lost_regions.declare_back,
+        title="Put back into service",
+        sentence="declared the return of the region",
+        description="It is no longer lost, and is open or closed as it was before.",
+        is_relevant=lambda row: row.lost_since,
+        roles=(OperatorRole.FLEET,),
+    ),
+    OperatorAction(
         Credential,
         "revoke",
         revocations.revoke_one,
@@ -242,7 +318,13 @@ ACTIONS = (
 
 @transaction.atomic
 def perform(
-    action: OperatorAction, *, actor: Actor, target_id: UUID, reason: str, is_dry_run: bool = False, **arguments: str
+    action: OperatorAction,
+    *,
+    actor: Actor,
+    target_id: UUID | str,
+    reason: str,
+    is_dry_run: bool = False,
+    **arguments: str,
 ) -> ActionRun:
     """Run an action, record it, and mail the owner and the admins. A dry run raises the same errors."""
     actor.require_role(*action.roles)
@@ -264,14 +346,14 @@ def perform(
     return run
 
 
-def _lock_target(action: OperatorAction, target_id: UUID) -> Cluster | Organization | Credential | User:
+def _lock_target(action: OperatorAction, target_id: UUID | str) -> Cluster | Region | Organization | Credential | User:
     row = action.model.objects.filter(pk=target_id).first()
     if row is None:
         raise NotFound(f"There is no such {action.target}.")
     if isinstance(row, Organization):
         return suspensions.lock_with_clusters(row.pk)
-    if isinstance(row, User):
-        return User.objects.select_for_update(no_key=True).get(pk=row.pk)
+    if isinstance(row, User | Region):
+        return type(row).objects.select_for_update(no_key=True).get(pk=row.pk)
     # A credential is locked by its own service, after its cluster.
     return Cluster.objects.select_for_update(no_key=True).get(pk=row.pk) if isinstance(row, Cluster) else row
 

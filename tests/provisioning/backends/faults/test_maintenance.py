@@ -12,9 +12,11 @@ from provisioning.errors import InvalidSpec
 from provisioning.models import Region as RegionRow
 from provisioning.reconciler import periodic
 from provisioning.services import regions
+from provisioning.services.moves.draining import list_relocations
 from tenants.actor import SYSTEM
 from tests.provisioning.backends.faults.customers import SLUG, Customers, desired_of
 from tests.provisioning.backends.faults.region import ProxiedRegion
+from tests.provisioning.helpers import act_on_region
 from tests.provisioning.kills import reconcile_next
 
 # The clock process also visits the local region.
@@ -82,7 +84,7 @@ def test_draining_region_refuses_new_clusters_and_serves_existing_ones(
     cluster = owner.healthy()
     desired = desired_of(cluster.pk)
     before = region.uid(desired)
-    regions.start_draining(actor=SYSTEM, slug=SLUG)
+    act_on_region("drain", SLUG, pace="windows")
     with pytest.raises(InvalidSpec, match="has been draining since"):
         newcomer.create()
 
@@ -95,11 +97,11 @@ def test_draining_region_refuses_new_clusters_and_serves_existing_ones(
         assert owner.view(operation).state == OperationState.SUCCEEDED
     region.await_converged(desired_of(cluster.pk))
     assert region.uid(desired) == before
-    listed = regions.list_relocations(RegionRow.objects.get(pk=SLUG), limit=1000)
+    listed = list_relocations(RegionRow.objects.get(pk=SLUG), limit=1000)
     assert [relocation.phase for relocation in listed if relocation.row.pk == cluster.pk] == [Phase.HEALTHY]
 
     owner.request_change(services.request_deletion, cluster, purge=True)
     owner.run(cluster)
     assert region.uid(desired) == ""
-    regions.stop_draining(actor=SYSTEM, slug=SLUG)
+    act_on_region("stop-draining", SLUG)
     region.await_converged(desired_of(newcomer.healthy().pk))

@@ -1,0 +1,300 @@
+"""Reconcile a cluster that is on its way to another region (docs/adr/0032).
+
+The ordinary reconciliation keeps the source running, seals it and backs it up. This module adds the other steps.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import timedelta
+
+from django.db.models.functions import Now
+
+from common.errors import Permanent, Temporary
+from provisioning import executor, planner, policy, services
+from provisioning import selectors as read
+from provisioning.backends.base import ClusterBackend
+from provisioning.backends.engine.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.copying import copy_backup, copy_cluster
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
+from provisioning.domain.operator_notes import word_error
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
+from provisioning.errors import Fenced, InMaintenance, MoveFailed, NoCapacity
+from provisioning.models import Backup, Cluster, Move, Orphan
+from provisioning.models.stores import FolderRole
+from provisioning.policy.actions import MAX_ROLLOUT_STARTS
+from provisioning.reconciler import delays, metering, results
+from provisioning.selectors.moves import (
+    RecoverySource,
+    bucket_of,
+    changes_dns,
+    find_recovery_source,
+    shares_store,
+    target_refusal,
+)
+from provisioning.services import ReconcileResult
+from provisioning.services.moves import address, progress
+from provisioning.services.points_in_time import choose_pinned_number
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT
+from provisioning.services.store_folders import is_changing_store
+
+# An engine asks for its placement every 10 s, first the store and then Flowplane.
+FENCE_TIME = timedelta(seconds=30)
+# Leaves most of the lease to a slow store.
+COPY_SECONDS = 5.0
+
+_SEALED_STEPS = (StepKind.SEAL, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
+# Clients wait during the sealed steps, so those give up sooner.
+_TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_SEALED_STEPS, timedelta(minutes=5))}
+_COPYING = "The backups are being copied."
+
+Reconcile = Callable[[read.ReconcileInput], ReconcileResult]
+
+
+def find_move(inputs: read.ReconcileInput) -> Move | None:
+    """Return the move of the open operation. No query for other operations."""
+    if inputs.situation.operation not in MOVE_KINDS:
+        return None
+    return Move.objects.select_related("target", "backup", "operation").get(pk=inputs.open_operation_id)
+
+
+def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile) -> ReconcileResult:
+    """Do what the move's step needs. `reconcile` is the ordinary reconciliation."""
+    if move.switched_at is not None:
+        return _finish(inputs, move, reconcile)
+    step = StepKind(move.step)
+    source = ReconcileResult(None, None) if move.is_recovery else reconcile(_for_source(inputs, move))
+    # The final backup has everything, so the last step goes on without the source.
+    is_source_ready = step is StepKind.CATCH_UP or (source.action is None and not source.error_code)
+    result = replace(source, action=source.action or planner.Wait(step), step=step)
+    if is_source_ready and source.error_code != Fenced.code:
+        result = _run_step(_Steps(inputs, move, source.observed))
+    if step in _SEALED_STEPS:
+        result = replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.WAITING_SECONDS))
+    if move.step != step:
+        return result
+    is_late = inputs.now > move.step_since + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
+    is_held = step in _SEALED_STEPS and result.error_code == InMaintenance.code
+    return give_up(move, result) if result.is_permanent or is_late or is_held else result
+
+
+def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
+    """Turn a failure into a rollback if the source can still serve. The next reconciliation then lifts its seal."""
+    if move.is_recovery or move.switched_at is not None:
+        return result
+    cause = result.error_message or f"This step took too long. {result.waits_for}".strip()
+    message = f"{cause} The cluster stays in its region, with all its data."
+    return replace(result, error_code=MoveFailed.code, error_message=message, is_permanent=False, is_rolled_back=True)
+
+
+def _for_source(inputs: read.ReconcileInput, move: Move) -> read.ReconcileInput:
+    is_suspended = inputs.desired.lifecycle is not Lifecycle.RUNNING
+    sealed_for = move.number if is_suspended or move.step in _SEALED_STEPS else 0
+    placement = replace(inputs.desired.placement, sealed_for=sealed_for, starts_sealed=is_suspended)
+    return replace(inputs, desired=replace(inputs.desired, lifecycle=Lifecycle.RUNNING, placement=placement))
+
+
+def _run_step(steps: _Steps) -> ReconcileResult:
+    inputs, observed, waiting = steps.inputs, steps.source, planner.Wait(StepKind(steps.move.step))
+    try:
+        policy.enforce(policy.pause_refusal(inputs.situation))
+        services.record_action()
+        waits_for = steps.run()
+    except (NoCapacity, Permanent) as error:
+        message = word_error(error.code, error.message)
+        return ReconcileResult(observed, waiting, error_code=error.code, error_message=message, is_permanent=True)
+    except Temporary as error:
+        result = results.temporary_failure(inputs, observed, waiting, error)
+        return replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.UNWATCHED_SECONDS))
+    step = StepKind(steps.move.step)
+    seconds = FENCE_TIME.total_seconds() if step is StepKind.FENCE else delays.WAITING_SECONDS if waits_for else 0.0
+    if waiting.step is step is StepKind.FENCE:
+        seconds -= (inputs.now - steps.move.step_since).total_seconds()
+    return ReconcileResult(observed, planner.Wait(step), waits_for=waits_for, due_in_seconds=seconds)
+
+
+def _finish(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile) -> ReconcileResult:
+    """The engine does not wait for its DNS record, but the operation does."""
+    try:
+        if move.published_name is None and not inputs.row.pause_reason:
+            address.publish_address(move.cluster_id)
+    except (Temporary, Permanent) as error:
+        result = reconcile(inputs)
+        waiting = planner.Wait(StepKind.SWITCH_REGION)
+        failure = results.temporary_failure(inputs, result.observed, waiting, Temporary(error.message))
+        return result if result.action or result.error_code else failure
+    return reconcile(inputs)
+
+
+@dataclass(frozen=True, slots=True)
+class _Steps:
+    """The steps before the switch. Each is idempotent, and begins the next or returns what it waits for."""
+
+    inputs: read.ReconcileInput
+    move: Move
+    source: ObservedCluster | None
+
+    def run(self) -> str:
+        steps: dict[str, Callable[[], str | None]] = {
+            StepKind.CHECK_TARGET: self._check_target,
+            StepKind.FENCE: self._choose_source,
+            StepKind.TAKE_BACKUP: lambda: progress.complete_backup(self._row, self.move, StepKind.COPY_BACKUPS),
+            StepKind.COPY_BACKUPS: self._copy_and_switch if self.move.is_recovery else self._copy_all,
+            StepKind.START_TARGET: self._start_target,
+            StepKind.SEAL: self._begin_final_backup,
+            StepKind.FINAL_BACKUP: self._end_final_backup,
+            StepKind.CATCH_UP: self._catch_up,
+        }
+        return steps[self.move.step]() or ""
+
+    @property
+    def _row(self) -> Cluster:
+        return self.inputs.row
+
+    @property
+    def _backend(self) -> ClusterBackend:
+        return executor.backend_of(self.move.target_id, self.move.target.backend)
+
+    @property
+    def _first_backup(self) -> Backup:
+        assert self.move.backup is not None, "an earlier step has chosen it"
+        return self.move.backup
+
+    @property
+    def _final_number(self) -> int:
+        return self._first_backup.number + 1
+
+    @property
+    def _target(self) -> DesiredCluster:
+        """The desired state after the switch, for an engine that has no data yet."""
+        row, final = copy.copy(self._row), Backup(cluster=self._row, number=self._final_number)
+        for name, value in progress.fields_in_target(self._row, self.move, final).items():
+            setattr(row, name, value)
+        desired = read.desired_of(row, lifecycle=Lifecycle.RUNNING)
+        placement = replace(desired.placement, prefetch=self._first_backup.number)
+        return replace(desired, requires_data=False, placement=placement)
+
+    def _check_target(self) -> str | None:
+        row, move = self._row, self.move
+        if self._is_blocked():
+            return "An earlier move, or a change of the backup store, is still being cleared up."
+        removals = Orphan.objects.filter(cluster_id=row.pk, kind=OrphanKind.CLUSTER, state=OrphanState.REMOVING)
+        if removals.filter(region=move.target).exists() or self._backend.observe(self.inputs.desired).exists:
+            raise Permanent(f"The region “{move.target_id}” has an orphan of this cluster. Adopt or delete that first.")
+        if changes_dns(row, move.target):
+            executor.dns_records().check()
+        if not move.is_recovery:
+            progress.begin_first_backup(row, move)
+            return None
+        # An engine that may still be serving is stopped only once something can replace it.
+        self._require_source()
+        progress.raise_placement(row, move)
+        with suppress(Temporary):  # the store may be lost too
+            address.write_owner(bucket_of(row.region), row.pk, move.number)
+        previous = executor.previous_store_of(row.region_id)
+        if previous and Cluster.objects.filter(is_changing_store(), pk=row.pk):  # the engine may still use that
+            with suppress(Temporary):
+                address.write_owner(StoreClient(previous, RECONCILE_TIMEOUT), row.pk, move.number)
+        progress.advance(row, move, StepKind.FENCE)
+        return None
+
+    def _is_blocked(self) -> bool:
+        """Whether something may still be deleted in the target, or the source's store is not complete yet."""
+        row, move = self._row, self.move
+        earlier, store = row.moves.exclude(pk=move.pk), require_store(executor.store_of(move.target_id))
+        surplus = row.folders.filter(role=FolderRole.SURPLUS, location=store.location)
+        if earlier.filter(has_old_engine=True, old_region=move.target) or surplus.filter(claimed_until__gt=Now()):
+            return True
+        if move.is_recovery:
+            return False
+        # An abandoned engine's restore points must not join the archive.
+        if earlier.filter(reads_second_site=True, old_region=move.target) and surplus.exclude(due_at=None):
+            raise MoveFailed("That region’s store still has data from before the recovery. Try again in an hour.")
+        return bool(earlier.filter(needs_copy=True) or Cluster.objects.filter(is_changing_store(), pk=row.pk))
+
+    def _require_source(self) -> RecoverySource:
+        if source := find_recovery_source(self._row, self.move.target_id):
+            return source
+        raise MoveFailed("The backup store has no data of this cluster.")
+
+    def _choose_source(self) -> str | None:
+        row, move = self._row, self.move
+        if self.inputs.now < move.step_since + FENCE_TIME:
+            return "An old engine that still runs gets time to stop."
+        source, number = self._require_source(), choose_pinned_number(row)
+        bucket = bucket_of(row.region, is_second_site=source.is_second_site)
+        if not source.is_second_site:
+            address.write_owner(bucket, row.pk, move.number)
+        if isinstance(source.data, RestorePoint):
+            LogArchive(bucket, row.pk).pin(source.data, number)
+        progress.choose_source(row, move, source, number)
+        return None
+
+    def _copy(self, backup: Backup) -> bool:
+        if shares_store(self._row.region_id, self.move.target_id):
+            return True
+        source = bucket_of(self._row.region, is_second_site=self.move.reads_second_site)
+        return copy_backup(source, self._backend.bucket(), read.ref_of(backup), seconds=COPY_SECONDS)
+
+    def _copy_and_switch(self) -> str | None:
+        """The other backups follow once the cluster serves."""
+        if not self._copy(self._first_backup):
+            return _COPYING
+        progress.switch_region(self._row, self.move, self._first_backup)
+        return None
+
+    def _copy_all(self) -> str | None:
+        row = self._row
+        is_shared = shares_store(row.region_id, self.move.target_id)
+        if not (is_shared or copy_cluster(bucket_of(row.region), self._backend.bucket(), row.pk, seconds=COPY_SECONDS)):
+            return _COPYING
+        progress.advance(row, self.move, StepKind.START_TARGET)
+        return None
+
+    def _start_target(self) -> str | None:
+        row, target = self._row, self._target
+        if reason := target_refusal(row, self.move.target):
+            raise MoveFailed(f"The cluster cannot go to “{self.move.target_id}” any more: {reason}.")
+        observed = self._keep_running(target)
+        if not all(observed.node(node_id).awaits_backup for node_id in range(target.size.replication_factor)):
+            return observed.waits_for or "The engine is starting."
+        if observed.endpoint is None or observed.endpoint.grpc != row.endpoint_grpc:
+            raise MoveFailed("The new region would give the cluster another port.")
+        progress.advance(row, self.move, StepKind.SEAL)
+        return None
+
+    def _begin_final_backup(self) -> None:
+        progress.begin_final_backup(self._row, self.move, self._final_number)
+
+    def _end_final_backup(self) -> None:
+        assert self.source is not None, "the source is ready"
+        backend = executor.backend_of(self._row.region_id, self._row.region.backend)
+        metering.read_before(planner.RemoveCluster(), self.inputs, backend, self.source)
+        progress.complete_backup(self._row, self.move, StepKind.CATCH_UP)
+
+    def _catch_up(self) -> str | None:
+        """The target refuses a backup unless each of its partitions ends with this move's seal."""
+        final, target = self._row.backups.get(number=self._final_number), self._target
+        if not self._copy(final):
+            return _COPYING
+        observed = self._keep_running(target)
+        if not (planner.is_steady(target, observed) and observed.is_sealed_for(self.move.number)):
+            return observed.waits_for or "The engine is reading its data."
+        progress.switch_region(self._row, self.move, final)
+        return None
+
+    def _keep_running(self, target: DesiredCluster) -> ObservedCluster:
+        observed = self._backend.observe(target)
+        if observed.data is TaskState.FAILED or observed.damage:
+            raise MoveFailed(observed.damage or observed.data_detail)
+        if observed.restarts > MAX_ROLLOUT_STARTS:
+            raise MoveFailed(f"The engine keeps exiting in the new region. {observed.last_exit}".strip())
+        if observed.release is not ReleaseState.READY:
+            self._backend.prepare(target.release)
+        elif absent := [node_id for node_id in target.node_ids if not observed.node(node_id).running]:
+            self._backend.start(target, absent, fencing_token=self._row.fencing_token)
+        return observed

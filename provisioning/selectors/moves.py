@@ -1,0 +1,114 @@
+"""Read where a cluster can move to, and from what it would be recovered."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
+
+from django.conf import settings
+from django.db import connection
+from django.db.models import Count
+
+from common.errors import Temporary
+from provisioning import executor
+from provisioning.backends.engine.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.domain import placement
+from provisioning.domain.enums import OPEN_STATES, BackupState
+from provisioning.errors import NoRegionAvailable
+from provisioning.models import IS_MANAGED, Backup, Cluster, Move, Region
+
+
+def list_targets() -> list[Region]:
+    """Return all regions. Their counts include the clusters on their way there, as far as this role sees them."""
+    coming = Move.objects.filter(switched_at=None, operation__state__in=OPEN_STATES)
+    counts = dict(coming.values_list("target").annotate(Count("pk")))
+    regions = list(Region.objects.order_by("slug"))
+    for region in regions:
+        region.cluster_count += counts.get(region.pk, 0)
+    return regions
+
+
+def target_refusal(row: Cluster, region: Region) -> str:
+    """Return why a cluster cannot go to this region now, as a clause, or "" if it can. No query."""
+    reasons = {
+        "the cluster is already there": region.pk == row.region_id,
+        "it is another kind of region, where the address would not work": region.backend != row.region.backend,
+        f"it does not have release {row.release_id}": not region.capacity.has_release(row.release_id),
+        "it has no backup store": executor.store_of(region.pk) is None,
+        "this installation has no DNS for moved clusters": changes_dns(row, region) and not settings.DNS_KUBECONFIG,
+    }
+    own = next((reason for reason, applies in reasons.items() if applies), "")
+    return own or placement.exclusion_reason(region.capacity, row.required_labels)
+
+
+def changes_dns(row: Cluster, target: Region) -> bool:
+    """Return whether the cluster's host name needs another record there. Local clients use the machine's name."""
+    return target.backend != "local" and target.domain != row.region.domain
+
+
+def choose_target(row: Cluster, regions: Sequence[Region]) -> Region:
+    """Return the least utilized of the regions that lack the fewest labels of the cluster's own. No query.
+
+    Older clusters have not stored which labels they require. Raises `NoRegionAvailable`.
+    """
+    reasons = {region: target_refusal(row, region) for region in regions if region.pk != row.region_id}
+    lacking = {region: len({*row.region.labels} - {*region.labels}) for region, reason in reasons.items() if not reason}
+    best = placement.choose_region(it.capacity for it, count in lacking.items() if count == min(lacking.values()))
+    if best is None:
+        details = "".join(f" “{region.pk}”: {reason}." for region, reason in reasons.items())
+        raise NoRegionAvailable(f"No other region can accept this cluster.{details}", field="region")
+    return next(region for region in regions if region.pk == best.slug)
+
+
+def shares_store(first: str, second: str) -> bool:
+    """Return whether two regions keep their backups in the same bucket."""
+    return len({store and store.location for store in map(executor.store_of, (first, second))}) == 1
+
+
+def bucket_of(region: Region, *, is_second_site: bool = False) -> Bucket:
+    """Return a region's bucket. It needs nothing of the region itself."""
+    if is_second_site:
+        return StoreClient(require_store(executor.second_site_of(region.pk)), RECONCILE_TIMEOUT)
+    return executor.backend_of(region.pk, region.backend).bucket()
+
+
+@dataclass(frozen=True, slots=True)
+class RecoverySource:
+    """The newest data of a cluster that a store has."""
+
+    at: datetime
+    data: RestorePoint | Backup
+    is_second_site: bool
+
+
+def find_recovery_source(row: Cluster, target: str) -> RecoverySource | None:
+    """Return what a recovery would restore, or None. Raises `Temporary` if no site answers."""
+    try:
+        return _find_newest(row, is_second_site=False)
+    except Temporary:
+        # The target could not start without that store either.
+        if executor.second_site_of(row.region_id) is None or shares_store(row.region_id, target):
+            raise
+    return _find_newest(row, is_second_site=True)
+
+
+def _find_newest(row: Cluster, *, is_second_site: bool) -> RecoverySource | None:
+    bucket = bucket_of(row.region, is_second_site=is_second_site)
+    point = LogArchive(bucket, row.pk).find_last()
+    backups = Backup.objects.taken().filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
+    for backup in backups.filter(created_at__gt=point.at) if point else backups:
+        if any(bucket.keys(f"{row.pk}/1/{backup.number}/manifest.json")):
+            return RecoverySource(backup.taken_at, backup, is_second_site)
+    return RecoverySource(point.at, point, is_second_site) if point else None
+
+
+def read_placement(cluster_id: UUID) -> int:
+    """Return a cluster's placement to anybody: an engine has no credential. One query."""
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT provisioning_placement(%s)", [cluster_id])
+        (number,) = cursor.fetchone()
+    return int(number or 0)
