@@ -122,6 +122,10 @@ def test_pages_of_the_operator_site(ada, checker, stack, cluster_id):
         forms = ("/operator/provisioning/region/local/change/", "/operator/billing/pricebook/add/")
         checker.crawl(*tabs, *forms, follows=lambda _: False)
         assert len(checker.checked) == 12
+        ada.open("/operator/provisioning/region/local/actions/drain/")
+        page.get_by_label("Reason").fill("Ticket 7")
+        page.get_by_role("button", name="Preview").click()
+        checker.check()
     finally:
         page.context.add_cookies(own)
 

@@ -7,7 +7,8 @@ import pytest
 from django.urls import reverse
 
 from provisioning import services
-from provisioning.services import access, orphans, sleep
+from provisioning.models import Announcement, Cluster
+from provisioning.services import access, orphans, regions, sleep
 from provisioning.services.operator.actions import ACTIONS
 from tenants import mail
 from tenants.admin.display import page_of
@@ -29,14 +30,16 @@ from tests.provisioning.helpers import (
     reconcile_until_idle,
     reloaded,
 )
-from tests.provisioning.rows import put_on_former_engine
+from tests.provisioning.rows import offer_other_region, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
 
-# An account has no clusters: see tests/closing.
+# An account has no clusters: see tests/closing. For regions, moves and recoveries, see tests/provisioning/moves.
 @pytest.mark.parametrize(
-    "action", [action for action in ACTIONS if action.target != "user"], ids=lambda action: action.key
+    "action",
+    [action for action in ACTIONS if {action.target, action.name}.isdisjoint({"user", "region", "move", "recover"})],
+    ids=lambda action: action.key,
 )
 def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     site, operator, alice, bob, browser, orders, action
@@ -65,6 +68,26 @@ def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     assert "Reason: Ticket <7>" in sent.body
     is_revoked = Credential.objects.get(pk=credential.pk).revoked_at is not None
     assert is_revoked is (reloaded(orders).audience.token_version == 2) is ("revoke" in action.name)
+
+
+def test_a_region_is_drained_and_declared_lost_after_previews(site, orders):
+    offer_other_region()
+
+    def press(key, row, **fields):
+        url = reverse(f"admin:action_{key}", args=[row.pk])
+        assert url in site.get(page_of(row)).text
+        preview = site.post(url, {"reason": "A flood.", **fields})
+        assert confirm(site, url, preview).status_code == 302
+        return preview.text
+
+    assert "It can go to “other”" in press("region_drain", orders.region, pace="windows")
+    press("region_stop_draining", orders.region)
+    assert "Pause the engine" in press("cluster_move", orders, region="other")
+    Cluster.objects.update(archive_days=7)
+    regions.record_unreachable("pretend", "Down.")
+    assert "may repeat" in press("region_declare_lost", orders.region)
+    assert "may repeat" in press("cluster_recover", orders, region="other")
+    assert Announcement.objects.get(is_draft=False, mailings=1).regions == ["pretend"]
 
 
 def test_a_restart_starts_the_engine_once_and_survives_an_adoption(alice, orders, region, runs):

@@ -15,7 +15,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from billing.models import NumberSeries, Payer, Plan
 from common.errors import Permanent
 from embedded.setup import CHECKOUT
-from provisioning import executor
+from provisioning import executor, workqueue
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
@@ -85,12 +85,15 @@ def break_engines(person, region):
 
 def break_rows(person):
     """Return a row for each other concern."""
+    draining = Region.objects.create(slug="old", backend="pretend", drain_deadline=EARLIER)
     fields = {
         "cleanup": {"cleanup_error": "Refused.", "lifecycle": "deleted", "deleted_at": Now()},
         "stalled": {"conditions": [{"type": "Stalled", "status": "True", "reason": "DataMissing"}]},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},
+        "lost": {"is_lost": True},
+        "undrained": {"region": draining},
         "behind": {"channel": "next"},
         "unsupported": {"release": Release.objects.create(version="1.99.0", supported_until="2020-01-01")},
         "former": {"release": Release.objects.create(version="8.5.8")},
@@ -102,6 +105,17 @@ def break_rows(person):
     )
     other.folders.create(location=executor.shared_store().location, role="second_site", since=EARLIER, error="No.")
     rows["second_site"] = rows["store"] = other
+    rows["move_failed"] = move = rows["lost"].operations.create(
+        organization=person.organization,
+        kind="move",
+        state="failed",
+        spec_generation=0,
+        finished_at=Now(),
+        changes={"region": ["pretend", "old"]},
+    )
+    remains = {"target": draining, "old_region": draining, "has_old_engine": True, "error_message": "No."}
+    other.moves.create(organization=person.organization, operation=move, number=1, is_recovery=False, **remains)
+    rows["move_remains"] = other
     rows["fleet_upgrade"] = make_fleet_upgrade(other, "stopped")
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
@@ -125,7 +139,8 @@ def scrape(client):
 
 
 @pytest.mark.product
-def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path):
+def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path, monkeypatch):
+    monkeypatch.setattr(workqueue, "is_watched", lambda slug: slug == "old")
     Plan.objects.update(max_clusters=20)
     Region.objects.exclude(pk="pretend").delete()
     rows = break_engines(alice, region) | break_rows(alice)
@@ -141,7 +156,8 @@ def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, sett
     assert rows.keys() == CONCERNS.keys(), "give each concern a row here"
     for name, row in rows.items():
         url, count = tiles[name]
-        assert (count, gauges[name, "pretend" if CONCERNS[name].region_path else ""]) == ("1", 1), name
+        slug = "old" if name == "undrained" else "pretend"
+        assert (count, gauges[name, slug if CONCERNS[name].region_path else ""]) == ("1", 1), name
         assert list(site.get(url).context["cl"].result_list) == [row], name
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
     queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])

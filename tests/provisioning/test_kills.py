@@ -129,6 +129,13 @@ def request_change_with_drift(harness: Harness) -> Operation:
     return harness.request_change(services.revoke_access, cluster)
 
 
+def request_change_after_a_failed_move(harness: Harness) -> Operation:
+    cluster = harness.healthy()
+    with harness.region.opened() as region:
+        region.clusters[cluster.pk].sealed_for = cluster.spec_generation
+    return harness.request_change(services.revoke_access, cluster)
+
+
 def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Harness], Operation]:
     def start(harness: Harness) -> Operation:
         cluster = put_on_former_engine(harness.healthy())
@@ -170,6 +177,7 @@ SCENARIOS = [
     Scenario("start on the new engine", from_former(start_on_new_engine)),
     Scenario("delete a former engine's data", from_former(delete_former_data, is_stopped=True)),
     Scenario("repair drift before a change", request_change_with_drift),
+    Scenario("lift a seal", request_change_after_a_failed_move),
 ]
 # These have every action between them. Crashes in the others are left to `make chaos`.
 CRASHED_IN_CI = [
@@ -182,6 +190,7 @@ CRASHED_IN_CI = [
         "rolled-back upgrade",
         "restore a backup",
         "drill",
+        "lift a seal",
         "delete",
         "stop a former engine",
         "delete a former engine's data",
@@ -334,6 +343,7 @@ def test_every_action_is_idempotent(make_harness: Callable[[], Harness], scenari
 VERBS = {
     planner.PrepareRelease: "prepare",
     planner.TakeBackup: "back_up",
+    planner.SetSeal: "set_seal",
     planner.RestoreData: "restore",
     planner.StartEngine: "start",
     planner.StopEngine: "stop",
