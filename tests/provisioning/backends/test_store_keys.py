@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from dataclasses import asdict, replace
 from datetime import timedelta
 from uuid import uuid4
@@ -26,7 +27,6 @@ from provisioning.models import Region, StoredFolder
 from provisioning.monitoring.stores import StoreWatch
 from provisioning.reconciler import periodic
 from provisioning.services import store_keys, store_upkeep
-from tests.provisioning.backends.conftest import wait_until
 from tests.provisioning.backends.contract_harnesses import LocalEngineHarness, client
 from tests.provisioning.backends.minio_store import served_minio
 from tests.provisioning.conftest import cluster_request
@@ -147,7 +147,9 @@ def test_a_large_copy_is_continued(minio):
 
 
 def finish(cluster):
-    wait_until(lambda: reconcile_now(cluster) or not cluster.operations.filter(state__in=OPEN_STATES).exists())
+    while cluster.operations.filter(state__in=OPEN_STATES).exists():
+        time.sleep(0.2)
+        reconcile_now(cluster)
     assert set(cluster.operations.values_list("state", "error_message")) == {("succeeded", "")}
     return selectors.desired_of(reloaded(cluster), lifecycle=Lifecycle.RUNNING)
 
