@@ -11,6 +11,7 @@ from django.db.models.functions import Coalesce, Concat, Now, NullIf
 
 from common.errors import ControlPlaneError
 from provisioning import executor
+from provisioning.domain.placement import format_minute
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
@@ -31,16 +32,17 @@ class StoreWatch:
         self._hours: dict[str, int] = {}
 
     def __call__(self) -> None:
-        """Plan the folders, and keep the result of each store's probe."""
+        """Plan the folders, and keep each region's counts and the result of its store's probe."""
         store_folders.plan_folders()
         found: dict[str, Any] = {}
         for region in (it for it in Region.objects.all() if executor.store_of(it.pk)):
+            found[region.pk] = _count_clusters(region)
             try:
                 scope = executor.backend_of(region.pk, region.backend).store_access.find_scope()
             except ControlPlaneError as error:
-                found[region.pk] = {"error": error.message}
+                found[region.pk]["probe"] = {"error": error.message}
                 continue
-            found[region.pk] = asdict(scope)
+            found[region.pk]["probe"] = asdict(scope)
             if self._hours.get(region.pk) != scope.hours:
                 store_keys.request_renewal(region.pk)
                 self._hours[region.pk] = scope.hours
@@ -48,31 +50,34 @@ class StoreWatch:
 
 
 def describe_store(region: Region) -> dict[str, Any]:
-    """Return the facts for a region's page, or {} if it has no store. Four queries."""
+    """Return the facts for a region's page, or {} if it has no store. One query."""
     store, site = executor.store_of(region.pk), executor.second_site_of(region.pk)
     if store is None:
         return {}
-    probes = kept.query_fresh(NAME, MAX_PROBE_AGE).values_list("figures", flat=True).first() or {}
+    figures = kept.query_fresh(NAME, MAX_PROBE_AGE).values_list("figures", flat=True).first() or {}
+    return {
+        "location": store.location,
+        "is_shared": store.is_shared,
+        "site": site and site.location,
+        "first_release": FIRST_RELEASE_WITH[Feature.STORE_KEY_FILE],
+        **figures.get(region.pk, {}),
+    }
+
+
+def _count_clusters(region: Region) -> dict[str, Any]:
+    site = executor.second_site_of(region.pk)
     counts = region.clusters.filter(deleted_at=None).aggregate(
         earlier=Count("pk", filter=~Q(release__in=store_keys.releases_with_key_file())),
         barred=Count("pk", filter=~Q(required_labels__contained_by=list(site.labels if site else ()))),
     )
     folders = StoredFolder.objects.filter(region_slug=region.pk, cluster__deleted_at=None)
-    progress = (folders if site or not store.is_shared else folders.none()).aggregate(
+    progress = folders.aggregate(
         changing=Count("pk", filter=Q(role=FolderRole.HOME, complete_at=None)),
         filling=Count("pk", filter=Q(role=FolderRole.SECOND_SITE, complete_at=None)),
         current_at=Min("current_at", filter=Q(role=FolderRole.SECOND_SITE)),
         surplus=Count("pk", filter=Q(role=FolderRole.SURPLUS, due_at__isnull=False)),
     )
-    return {
-        "location": store.location,
-        "is_shared": store.is_shared,
-        "site": site and site.location,
-        "probe": probes.get(region.pk),
-        "first_release": FIRST_RELEASE_WITH[Feature.STORE_KEY_FILE],
-        **counts,
-        **progress,
-    }
+    return {**counts, **progress, "current_at": (at := progress["current_at"]) and format_minute(at)}
 
 
 def select_lagging(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:

@@ -116,7 +116,8 @@ def test_required_labels_bind_it(cluster, buckets):
         Cluster.objects.update(required_labels=[label])
         run_clock()
         assert len(buckets["site"].objects) == count
-    assert stores.describe_store(cluster.region)["barred"] == 1
+        stores.StoreWatch()()
+        assert stores.describe_store(cluster.region)["barred"] == (not count)
 
 
 def test_the_owner_record_stays_until_the_cluster_is_gone(alice, cluster, region):
