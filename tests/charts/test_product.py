@@ -168,7 +168,7 @@ def test_settings_are_known_and_complete(objects: list[Object]) -> None:
                 given -= FORMER_ENGINE_SETTINGS
             plain = {name if name in known else name.removesuffix("_FILE") for name in given}
             assert plain <= known
-            assert needed - {"BACKUP_S3_ENDPOINT", "OIDC_ISSUER"} <= plain
+            assert needed - {"BACKUP_S3_ENDPOINT", "OIDC_ISSUER", "STATUS_S3_ENDPOINT"} <= plain
 
 
 def test_files_referenced_by_settings_are_mounted(objects: list[Object]) -> None:

@@ -145,7 +145,9 @@ def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupSto
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    store = BackupStore(f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests")
+    store = BackupStore(
+        f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests", master_keys=("m",)
+    )
     deadline = time.monotonic() + 30
     while not can_connect(port, address):
         assert time.monotonic() < deadline
