@@ -15,7 +15,7 @@ from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogUnavailable, RecordsLost
 from flowplane_engine.log.replicated import ReplicatedLog
-from flowplane_engine.node.partition import MemoryInvalid
+from flowplane_engine.node.failed_commands import MemoryInvalid
 from flowplane_engine.node.replica import Replica, loading
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from typing import Any, Protocol, TypeAlias, TypeVar
+from typing import Any, Protocol, TypeVar
 
-from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance, ReceiptFailed
+from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.events import Event
 from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -24,12 +24,13 @@ from flowplane_engine.core.state import State
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
+from flowplane_engine.node.failed_commands import FailedItem, MemoryInvalid, detach_item
+from flowplane_engine.node.finishing_commands import FINISHING_COMMANDS
 from flowplane_engine.node.group_commit import GroupCommit
 from flowplane_engine.node.jobs import JobActivation, JobDispatcher
 from flowplane_engine.support.redaction import describe_failure
 
 T = TypeVar("T")
-FailedItem: TypeAlias = DueItemFailed | ReceiptFailed
 
 logger = logging.getLogger(__name__)
 
@@ -40,33 +41,6 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
-# These store nothing, or help running instances to end. During a shortage, every other command is refused.
-FINISHING_COMMANDS = frozenset(
-    command.__name__
-    for command in (
-        Engine.cancel_instance,
-        Engine.cancel_instances,
-        Engine.change_user_task,
-        Engine.complete_job,
-        Engine.complete_user_task,
-        Engine.delete_messages,
-        Engine.deliver_message,
-        Engine.evaluate_decision,
-        Engine.fail_job,
-        Engine.migrate_instance,
-        Engine.pause_process,
-        Engine.resolve_incident,
-        Engine.set_limits,
-        Engine.set_variables,
-        Engine.throw_error,
-        Engine.update_job_retries,
-        Engine.update_job_timeout,
-        # The engine refuses these itself unless an instance waits for them.
-        Engine.broadcast_signal,
-        Engine.correlate_message,
-        Engine.publish_message,
-    )
-)
 
 
 class Clock(Protocol):
@@ -120,20 +94,6 @@ class Counts:
     set_aside: int = 0
     batches: int = 0
     events: int = 0
-
-
-class MemoryInvalid(Exception):
-    """A command failed partway, so the in-memory state differs from the log and must be rebuilt.
-
-    Attributes:
-        complete_events: how many events of the open batch were there before that command.
-        failed_item: the due item or other partition's request that failed; None for a client's command.
-    """
-
-    def __init__(self, complete_events: int, failed_item: FailedItem | None) -> None:
-        super().__init__("a command failed partway")
-        self.complete_events = complete_events
-        self.failed_item = failed_item
 
 
 class Partition:
@@ -306,7 +266,7 @@ class Partition:
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
             self.counts.failures += 1
             is_unreadable = isinstance(error.__cause__ or error, PagesFailed)
-            self._failure = MemoryInvalid(complete_events, None if is_unreadable else _detach(error))
+            self._failure = MemoryInvalid(complete_events, None if is_unreadable else detach_item(error))
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
             raise StateUnreadable if is_unreadable else CommandFailed from None
@@ -512,13 +472,3 @@ class Partition:
             if not caller.done():
                 caller.set_exception(error)
         self.jobs.disconnect(error, batch.activations)
-
-
-def _detach(error: Exception) -> FailedItem | None:
-    """Return a failed item without its traceback, which would keep the whole invalid state in memory."""
-    match error:
-        case DueItemFailed():
-            return DueItemFailed(error.key)
-        case ReceiptFailed():
-            return ReceiptFailed(error.sender, error.number)
-    return None

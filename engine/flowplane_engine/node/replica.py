@@ -14,7 +14,8 @@ from flowplane_engine.core.seal import NO_SEAL, Seal
 from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.capacity import Shortage, return_free_memory
-from flowplane_engine.node.partition import MemoryInvalid, Partition
+from flowplane_engine.node.failed_commands import FailedItem, MemoryInvalid
+from flowplane_engine.node.partition import Partition
 from flowplane_engine.node.snapshotting import Snapshotting
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import RecordWriter
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.capacity import Capacity
-    from flowplane_engine.node.partition import Batch, FailedItem
+    from flowplane_engine.node.partition import Batch
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.support.clock import EngineClock
 

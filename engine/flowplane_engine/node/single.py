@@ -11,8 +11,8 @@ from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.node.failed_commands import MemoryInvalid
 from flowplane_engine.node.node import Node
-from flowplane_engine.node.partition import MemoryInvalid
 from flowplane_engine.node.replica import Replica, loading
 from flowplane_engine.support.clock import EngineClock
 from flowplane_engine.support.exit_codes import Problem

@@ -1,0 +1,33 @@
+"""The commands that a node still takes when disk or memory are short."""
+
+from __future__ import annotations
+
+from flowplane_engine.core.engine import Engine
+
+# These store nothing, or help running instances to end. During a shortage, every other command is refused.
+FINISHING_COMMANDS = frozenset(
+    command.__name__
+    for command in (
+        Engine.cancel_instance,
+        Engine.cancel_instances,
+        Engine.change_user_task,
+        Engine.complete_job,
+        Engine.complete_user_task,
+        Engine.delete_messages,
+        Engine.deliver_message,
+        Engine.evaluate_decision,
+        Engine.fail_job,
+        Engine.migrate_instance,
+        Engine.pause_process,
+        Engine.resolve_incident,
+        Engine.set_limits,
+        Engine.set_variables,
+        Engine.throw_error,
+        Engine.update_job_retries,
+        Engine.update_job_timeout,
+        # The engine refuses these itself unless an instance waits for them.
+        Engine.broadcast_signal,
+        Engine.correlate_message,
+        Engine.publish_message,
+    )
+)
