@@ -30,11 +30,13 @@ class ClientPort:
         self._node = node
         self._settings = settings
         self._certificate = _read_certificate(settings)
+        # The other nodes list this one in the topology before it listens.
+        self._publish_address()
 
     async def open(self) -> None:
         """Listen, or raise `CannotRun`."""
         server, settings = self._server, self._settings
-        listen, advertise = settings.listen, settings.advertise
+        listen = settings.listen
         try:
             await server.start(
                 listen.host, server.port or listen.port, self._certificate, shares_port=settings.shares_port
@@ -42,7 +44,7 @@ class ClientPort:
         except OSError as error:
             raise CannotRun(Problem.ADDRESS_NOT_AVAILABLE, f"Cannot listen on {listen}: {error.strerror}.") from error
         self.is_open = True
-        self._node.address = (advertise.host, advertise.port) if advertise else (listen.host, server.port)
+        self._publish_address()
         logger.info(
             "listening address=%s:%d tls=%s tokens=%s",
             listen.host,
@@ -61,6 +63,10 @@ class ClientPort:
                 replica.partition.end_waits(Unavailable("The cluster is moving. The call may have taken effect."))
         self.is_open = False
         logger.info("listener_closed")
+
+    def _publish_address(self) -> None:
+        address = self._settings.advertise or self._settings.listen
+        self._node.address = address.host, address.port or self._server.port
 
 
 def _read_certificate(settings: Settings) -> CertificateFiles | None:

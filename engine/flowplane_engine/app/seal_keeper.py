@@ -42,6 +42,8 @@ class SealKeeper:
         self._has_news = asyncio.Event()
         self._was_port_taken = False
         seal.request(settings.sealed_for)
+        # From a seal until the node listens again. A restart long after a move is no such pause.
+        self._is_pausing = bool(seal.current.sealed_for)
         seal.listeners.append(self._has_news.set)
 
     @property
@@ -55,7 +57,7 @@ class SealKeeper:
         is_quiet = bool(number) and self._node.is_ready and all(it.quiet_for == number for it in self._node.members)
         needs_view = self._settings.has_view and not seal.has_just_arrived
         return {
-            "sealed_for": seal.sealed_for if self._port.is_open else seal.current.number,
+            "sealed_for": seal.current.number if self._is_pausing or self._was_port_taken else number,
             "is_sealed": is_quiet and (not needs_view or self._views.look_around().is_quiet_for(number)),
         }
 
@@ -72,6 +74,7 @@ class SealKeeper:
         seal, port = self._seal, self._port
         while True:
             self._has_news.clear()
+            self._is_pausing |= bool(seal.current.sealed_for)
             seal.tell_partitions()
             if seal.current.sealed_for and port.is_open:
                 # Until then, jobs may be on their way to workers.
@@ -79,6 +82,8 @@ class SealKeeper:
                 await port.close()
             elif not seal.sealed_for and not port.is_open and self._node.is_ready:
                 await self._listen()
+            if port.is_open and not seal.sealed_for:
+                self._is_pausing = False
             is_done = not seal.count_unlogged() and port.is_open != bool(seal.current.sealed_for)
             seal.quiet_for = seal.current.sealed_for if is_done else 0
             with suppress(TimeoutError):
