@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.owner import OwnerLookup
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.storage.replacement import explain_replacement, mark_replaced
+from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
     from flowplane_engine.node.node import Node
@@ -18,6 +21,12 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 POLL_SECONDS: Final = 10.0
+# A lost region's store may answer its engines although the control plane cannot write to it. So the URL is asked even
+# then, but less often and by one node, because all clusters share it.
+_POLLS_PER_URL: Final = 6
+# A start waits this long for a first answer, and then this long for the other one.
+_START_SECONDS: Final = 3.0
+_OTHER_ANSWER_SECONDS: Final = 0.5
 
 
 class Fence:
@@ -29,12 +38,13 @@ class Fence:
         self._lookup = OwnerLookup(settings.store, settings.owner_url)
         self._is_replaced, self._is_due = asyncio.Event(), asyncio.Event()
         self._had_answer = True
+        self._url_due_at = -math.inf
         node.hear_of_owner = self._follow
 
     async def start(self) -> None:
         """Ask once, before the node serves. Raises `CannotRun`."""
         if self._settings.placement is not None:
-            await self._ask()
+            await self._ask_both()
         if self._node.replaced_by:
             raise explain_replacement(self._node.replaced_by)
 
@@ -61,8 +71,24 @@ class Fence:
             asked_at = time.monotonic()
             await self._ask()
 
+    async def _ask_both(self) -> None:
+        questions = [asyncio.create_task(ask()) for ask in (self._lookup.ask_store, self._lookup.ask_url)]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_START_SECONDS) as limit:
+                for question in asyncio.as_completed(questions):
+                    if (owner := await question) is not None:
+                        self._follow(owner)
+                        limit.reschedule(asyncio.get_running_loop().time() + _OTHER_ANSWER_SECONDS)
+        await cancel_all(questions)
+
     async def _ask(self) -> None:
-        owner = await self._lookup.find()
+        owner = await self._lookup.ask_store()
+        self._follow(owner or 0)
+        is_due = time.monotonic() >= self._url_due_at and self._node.replicas[FIRST_PARTITION].partition.is_leading
+        if owner is None or is_due:
+            self._url_due_at = time.monotonic() + _POLLS_PER_URL * POLL_SECONDS
+            if (answer := await self._lookup.ask_url()) is not None:
+                owner = answer
         if owner is None and self._had_answer:
             logger.warning("owner_not_known")
         self._had_answer = owner is not None

@@ -47,25 +47,29 @@ class _Answer(msgspec.Struct):
 
 
 class OwnerLookup:
-    """Asks the store, or else a URL."""
+    """Asks the store or a URL. Without a usable answer in time, the result is None."""
 
     def __init__(self, store: StoreSettings | None, url: str) -> None:
         self._store = store
         self._url = url
         self._identity: StoreIdentity | None = None
 
-    async def find(self) -> int | None:
-        """Return the number, 0 if the store has none, or None without a usable answer."""
+    async def ask_store(self) -> int | None:
+        """Return the store's number, or 0 if it has none."""
         with suppress(*_ERRORS):
-            if self._store is not None and (number := await self._ask_store(self._store)) is not None:
-                return number
+            if self._store is not None:
+                return await self._read_object(self._store)
+        return None
+
+    async def ask_url(self) -> int | None:
+        """Return the URL's number."""
         with suppress(*_ERRORS):
             if self._url:
                 status, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
                 return msgspec.json.decode(body, type=_Answer).placement if status == HTTPStatus.OK else None
         return None
 
-    async def _ask_store(self, store: StoreSettings) -> int | None:
+    async def _read_object(self, store: StoreSettings) -> int | None:
         status, body = await _get(url := _locate(store), _sign(url, store.region, *await self._find_key(store)))
         if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
             return 0

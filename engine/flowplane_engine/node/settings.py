@@ -166,7 +166,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=_parse_count)
     add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=_parse_count, default="0")
     add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=_parse_count)
-    add("owner-url", "URL", "where to ask for that number while the store gives none", type=_parse_url)
+    add("owner-url", "URL", "where else to ask for that number", type=_parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
     add("from-single-node", "yes|no", "node 0 makes a single node's data the cluster's", type=_parse_yes, default="no")
     parser.add_argument(

@@ -40,7 +40,7 @@ FIND_OWNER = """
 import asyncio, sys, msgspec
 from flowplane_engine.backup.owner import OwnerLookup
 from flowplane_engine.backup.transfer import Transfer
-assert asyncio.run(OwnerLookup(msgspec.json.decode(sys.stdin.read(), type=Transfer).store, "").find()) == 7
+assert asyncio.run(OwnerLookup(msgspec.json.decode(sys.stdin.read(), type=Transfer).store, "").ask_store()) == 7
 """
 
 
