@@ -47,7 +47,7 @@ def _close(request: HttpRequest, actor: Actor, kind: SubjectKind) -> HttpRespons
     close = partial(requests.close, actor=actor, kind=kind)
     form = ClosureForm(request.POST if request.method == "POST" else None)
     form.fields["typed_name"].label = f"Type “{subject.name}” to confirm"
-    if form.is_valid() and call_service(form, partial(close, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(close, **form.cleaned_data)) is not None:
         return redirect(request.get_full_path())
     context: dict[str, Any] = {"kind": kind, "form": form, "closure": find_closure(subject)}
     context["is_owner"] = kind == "account" or Permission.ORGANIZATION_CLOSE in actor.for_revoking().permissions

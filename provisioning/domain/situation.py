@@ -87,6 +87,8 @@ class Situation:
         is_temporary: the cluster is a restore test's copy.
         is_archiving: its point-in-time recovery is on.
         is_growing: a resize that adds partitions or replicas may still go back.
+        is_recovering: it has not served yet in the region to which it was recovered.
+        has_switched: its latest change is a move that has made the target its region.
         has_store: the installation has a backup store.
         operation: the kind of the open operation, if any.
         former_engine: None if the cluster has always run on Flowplane's own engine.
@@ -104,6 +106,8 @@ class Situation:
     is_temporary: bool = False
     is_archiving: bool = False
     is_growing: bool = False
+    is_recovering: bool = False
+    has_switched: bool = False
     has_store: bool = True
     operation: OperationKind | None = None
     former_engine: FormerEngineStatus | None = None

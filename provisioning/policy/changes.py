@@ -68,7 +68,11 @@ _DESPITE_SUSPENSION = frozenset(
     {Change.UPDATE, Change.SCHEDULE, Change.REVOKE_ACCESS, Change.RESIZE, Change.ROLL_BACK, Change.UNDO_DELETION}
     | {Change.MOVE, Change.RECOVER}
 )
-_DESPITE_MOVE = frozenset({Change.UPDATE, Change.SCHEDULE, Change.GRANT_ACCESS, Change.DELETE, Change.RECOVER})
+# The first three leave a move alone. The others cannot wait for it, and end it.
+_DESPITE_MOVE = frozenset(
+    {Change.UPDATE, Change.SCHEDULE, Change.GRANT_ACCESS}
+    | {Change.REVOKE_ACCESS, Change.RESUME, Change.DELETE, Change.RECOVER}
+)
 
 
 def permission_for_change(change: Change) -> Permission:
@@ -103,7 +107,8 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
         Change.SUSPEND: situation.lifecycle is Lifecycle.RUNNING,
         Change.RESUME: situation.lifecycle is Lifecycle.SUSPENDED,
         Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
-        Change.RECOVER: situation.region.is_lost and situation.operation is not OperationKind.RECOVER,
+        Change.RECOVER: situation.is_recovering
+        or (situation.region.is_lost and situation.operation is not OperationKind.RECOVER),
     }.get(change, True)
 
 

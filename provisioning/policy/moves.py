@@ -14,7 +14,7 @@ _FIRST = FIRST_RELEASE_WITH[Feature.MOVES]
 
 
 def not_moving(situation: Situation) -> OperationInProgress | None:
-    if situation.operation not in MOVE_KINDS:
+    if situation.operation not in MOVE_KINDS or situation.has_switched or situation.is_recovering:
         return None
     return OperationInProgress("This cluster is moving to another region. Wait for that to finish.")
 
@@ -38,7 +38,8 @@ def movable(situation: Situation) -> ControlPlaneError | None:
 
 def recoverable(situation: Situation) -> ControlPlaneError | None:
     """A recovery loses the latest work, so it needs an operator's declaration and a region that is still silent."""
-    if not situation.region.is_lost or situation.region.unreachable_since is None:
+    is_lost = situation.region.is_lost and situation.region.unreachable_since is not None
+    if not is_lost and not situation.is_recovering:
         return Conflict("Only a cluster in a lost and unreachable region can be recovered. Move it instead.")
     for release in (situation.release, situation.rollout and situation.rollout.previous_release):
         if release and not supports(release, Feature.MOVES):

@@ -90,7 +90,7 @@ def _reconcile(row: Cluster, span: Span) -> bool:
 def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
     move = moving.find_move(inputs)
     if inputs.row.worker_crashes >= MAX_WORKER_CRASHES:
-        if move and not move.is_recovery and move.switched_at is None:  # a quarantine could leave it sealed
+        if move and move.switched_at is None:  # a quarantine could leave it sealed
             return moving.give_up(move, ReconcileResult(None, None, error_message="Flowplane’s worker keeps crashing."))
         return results.quarantined(inputs)
     if move is None:

@@ -27,6 +27,7 @@ from provisioning.errors import Fenced, InMaintenance, MoveFailed, NoCapacity
 from provisioning.models import Backup, Cluster, Move, Orphan
 from provisioning.models.stores import FolderRole
 from provisioning.policy.actions import MAX_ROLLOUT_STARTS
+from provisioning.policy.moves import recoverable
 from provisioning.reconciler import delays, metering, results
 from provisioning.selectors.moves import (
     RecoverySource,
@@ -77,17 +78,17 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
         result = replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.WAITING_SECONDS))
     if move.step != step:
         return result
-    is_late = inputs.now > move.step_since + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
+    is_late = not move.is_recovery and inputs.now > move.step_since + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
     is_held = step in _SEALED_STEPS and result.error_code == InMaintenance.code
     return give_up(move, result) if result.is_permanent or is_late or is_held else result
 
 
 def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
-    """Turn a failure into a rollback if the source can still serve. The next reconciliation then lifts its seal."""
-    if move.is_recovery or move.switched_at is not None:
+    """Turn a failure before the switch into a rollback. The ordinary reconciliation then lets the source serve."""
+    if move.switched_at is not None:
         return result
     cause = result.error_message or f"This step took too long. {result.waits_for}".strip()
-    message = f"{cause} The cluster stays in its region, with all its data."
+    message = f"{cause} The cluster stays in its region{'' if move.is_recovery else ', with all its data'}."
     return replace(result, error_code=MoveFailed.code, error_message=message, is_permanent=False, is_rolled_back=True)
 
 
@@ -139,6 +140,8 @@ class _Steps:
     source: ObservedCluster | None
 
     def run(self) -> str:
+        if self.move.is_recovery and recoverable(self.inputs.situation):
+            raise MoveFailed("The region responds again, so the recovery was ended before it could lose anything.")
         steps: dict[str, Callable[[], str | None]] = {
             StepKind.CHECK_TARGET: self._check_target,
             StepKind.FENCE: self._choose_source,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
@@ -87,18 +88,24 @@ class RecoverySource:
 
 def find_recovery_source(row: Cluster, target: str) -> RecoverySource | None:
     """Return what a recovery would restore, or None. Raises `Temporary` if no site answers."""
+    with suppress(Temporary):  # one lost request must not choose older data
+        return _find_newest(row, is_second_site=False)
     try:
         return _find_newest(row, is_second_site=False)
     except Temporary:
         # The target could not start without that store either.
-        if executor.second_site_of(row.region_id) is None or shares_store(row.region_id, target):
-            raise
-    return _find_newest(row, is_second_site=True)
+        is_usable = executor.second_site_of(row.region_id) and not shares_store(row.region_id, target)
+        if is_usable and (source := _find_newest(row, is_second_site=True)):
+            return source
+        raise
 
 
 def _find_newest(row: Cluster, *, is_second_site: bool) -> RecoverySource | None:
     bucket = bucket_of(row.region, is_second_site=is_second_site)
     point = LogArchive(bucket, row.pk).find_last()
+    # An earlier recovery's restore points may not have arrived yet.
+    if row.is_recovering and row.data_source and (point is None or point.at <= row.data_source.taken_at):
+        return RecoverySource(row.data_source.taken_at, row.data_source, is_second_site)
     backups = Backup.objects.taken().filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
     for backup in backups.filter(created_at__gt=point.at) if point else backups:
         if any(bucket.keys(f"{row.pk}/1/{backup.number}/manifest.json")):

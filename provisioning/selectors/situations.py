@@ -67,6 +67,8 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         is_temporary=row.drill_of_id is not None,
         is_archiving=row.archive_days > 0,
         is_growing=row.is_converting or row.awaits_growth,
+        is_recovering=row.is_recovering,
+        has_switched=row.placement == row.timeline == row.spec_generation,
         has_store=executor.store_of(row.region_id) is not None,
         operation=OperationKind(operation_kind) if operation_kind else None,
         former_engine=former if has_former_engine else None,

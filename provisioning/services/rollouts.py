@@ -8,7 +8,7 @@ from typing import Any
 
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.domain.enums import OperationKind
+from provisioning.domain.enums import MOVE_KINDS, OperationKind
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
 
@@ -29,7 +29,7 @@ _END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": N
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     """Return the cluster's field values from before a rollout, based on its recorded changes."""
-    if operation.kind == OperationKind.MOVE:  # it changes nothing before it is final
+    if operation.kind in MOVE_KINDS:  # it changes nothing before it is final
         return {}
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}

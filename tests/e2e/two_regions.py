@@ -1,7 +1,9 @@
 """The whole product with the local regions `local` and `second`, each with its own bucket."""
 
 import json
+from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
+from typing import Any
 
 import pytest
 import requests
@@ -9,7 +11,8 @@ import requests
 from embedded import store
 from embedded.http_client import wait_for
 from embedded.keyring import secret_file
-from embedded.machine import running
+from embedded.machine import Machine, running
+from embedded.supervision import Supervisor
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
 from tools.scratch import reserve_ports
@@ -31,29 +34,29 @@ print(create_token(actor=actor, name="regions", roles=["fleet"], days=1))
 class TwoRegions(Stack):
     """`team` is a customer who is also an operator."""
 
-    def __init__(self, machine, supervisor):
+    def __init__(self, machine: Machine, supervisor: Supervisor) -> None:
         super().__init__(machine, supervisor)
         self.manage("owner", "bootstrap", "--local-region", "second")
         self.team = self.operator()
         self._token = self.manage("owner", "shell", "-c", MAKE_TOKEN).split()[-1]
 
-    def operate(self, path, **body):
+    def operate(self, path: str, **body: str) -> Any:
         """Call the operator API."""
         url, headers = f"{self.public_url}/api/v1/operator/{path}", {"Authorization": f"Bearer {self._token}"}
         response = requests.request("POST" if body else "GET", url, json=body or None, headers=headers, timeout=60)
         assert response.ok, response.text
         return response.json()
 
-    def declare_lost(self, slug):
+    def declare_lost(self, slug: str) -> None:
         """Declare a region lost as soon as Flowplane has noticed its silence."""
         wait_for(lambda: self.operate(f"regions/{slug}")["unreachable_since"], seconds=TIMEOUT_SECONDS, what="Silence")
         self.operate(f"regions/{slug}/declare-lost", reason="A drill.")
 
 
 @contextmanager
-def two_regions(port_blocks=1):
+def two_regions(port_blocks: int = 1) -> Iterator[TwoRegions]:
     with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
-        second = {
+        second: dict[str, Any] = {
             "endpoint": f"http://127.0.0.1:{machine.ports.store}",
             "region": store.REGION,
             "bucket": SECOND_BUCKET,

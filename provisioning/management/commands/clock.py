@@ -41,7 +41,8 @@ from provisioning.services import (
 from provisioning.services.closing import progress as closing
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
-from provisioning.services.moves import draining, lost_regions, remains
+from provisioning.services.moves import remains
+from provisioning.services.operator import draining, lost_regions
 from provisioning.sql import is_unavailable
 from tenants import idempotency, mail
 from tenants import services as tenancy

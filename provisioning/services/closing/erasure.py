@@ -115,7 +115,7 @@ def _complete(closure: Closure, tables: Sequence[OwnedTable], removed: list[str]
     closure.save(update_fields=["report"])
 
 
-def _call(function: str, argument: object) -> Any:
+def _call(function: str, argument: Any) -> Any:
     with connection.cursor() as cursor:
         cursor.execute(f"SELECT {function}(%s)", [argument])
         return cursor.fetchone()[0]

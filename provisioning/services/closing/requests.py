@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Literal, TypeAlias
+from uuid import UUID
 
 from django.db import transaction
 
@@ -84,6 +85,8 @@ def _lock(actor: Actor, kind: SubjectKind) -> Organization | User:
     if kind == "account":
         return User.objects.select_for_update(no_key=True).get(pk=get_subject(actor, kind).pk)
     organization = lock_with_clusters(actor.organization)
-    if not Membership.objects.filter(organization=organization, user=actor.principal_id, role=Role.OWNER).exists():
+    if not Membership.objects.filter(
+        organization=organization, user=UUID(actor.principal_id), role=Role.OWNER
+    ).exists():
         raise NotPermitted("Only the owner can do this, and you are no longer the owner.")
     return organization

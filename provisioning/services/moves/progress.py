@@ -73,7 +73,7 @@ def choose_source(row: Cluster, move: Move, source: RecoverySource, pinned_numbe
             number=pinned_number,
             reason=BackupReason.POINT_IN_TIME,
             state=BackupState.COMPLETED,
-            release=row.previous_release if backup.release == row.previous_release_id else row.release,
+            release_id=backup.release if backup.release == row.previous_release_id else row.release_id,
             nodes=row.size.nodes,
             partitions=backup.partitions,
             replication_factor=row.size.replication_factor,

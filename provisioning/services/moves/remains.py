@@ -16,7 +16,7 @@ from common.errors import ControlPlaneError
 from provisioning import executor, workqueue
 from provisioning import selectors as read
 from provisioning.backends.engine.copying import CopyUnfinished, FolderCopy
-from provisioning.domain.enums import OPEN_STATES, BackupState, OperationState
+from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Move, Region
 from provisioning.models.stores import FolderRole
@@ -40,9 +40,6 @@ MOVES_PER_PASS = 200
 
 _IS_GONE = Q(cluster__deleted_at__isnull=False)
 _NEEDS_RECORD = Q(published_name=None) | (_IS_GONE & ~Q(published_name=""))
-_IS_ABANDONED = Q(operation__state=OperationState.CANCELLED) | Q(
-    operation__state=OperationState.FAILED, is_recovery=False
-)
 _HAS_ENGINE_WORK = Q(
     Q(kept_until=None) | Q(kept_until__lte=Now()) | _IS_GONE,
     has_old_engine=True,
@@ -54,7 +51,7 @@ _HAS_ENGINE_WORK = Q(
 def _due() -> QuerySet[Move]:
     return Move.objects.filter(
         _HAS_ENGINE_WORK | _NEEDS_RECORD | Q(needs_copy=True),
-        Q(switched_at__isnull=False) | _IS_ABANDONED,
+        Q(switched_at__isnull=False) | ~Q(operation__state__in=OPEN_STATES),
         due_at__lte=Now(),
         cluster__pause_reason="",
     )
@@ -128,7 +125,7 @@ def _record_engine_gone(move: Move) -> None:
     # A delayed request may have sealed the engine after its move was abandoned.
     workqueue.enqueue(move.cluster_id)
     _save(move, has_old_engine=False)
-    if not move.is_recovery:
+    if move.backup_id and not move.is_recovery:
         Backup.objects.filter(pk=move.backup_id, state=BackupState.COMPLETED).update(state=BackupState.REMOVING)
 
 

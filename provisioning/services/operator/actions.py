@@ -15,9 +15,8 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.services import clusters
-from provisioning.services.moves import draining, lost_regions
 from provisioning.services.moves.requests import move_cluster, recover_cluster
-from provisioning.services.operator import closures, revocations, suspensions
+from provisioning.services.operator import closures, draining, lost_regions, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within
 from tenants import audit, mail
 from tenants import services as tenancy
@@ -257,7 +256,7 @@ ACTIONS = (
         title="Recover cluster",
         sentence="asked to recover the cluster",
         description="It starts in another region from its newest data in the store, whatever its team has chosen.",
-        is_relevant=lambda row: row.is_lost,
+        is_relevant=lambda row: row.is_lost or row.is_recovering,
         roles=(OperatorRole.FLEET,),
         arguments=(_TARGET,),
     ),
@@ -268,7 +267,8 @@ ACTIONS = (
         title="Drain region",
         sentence="started draining the region",
         description="It accepts no new clusters, and its clusters move to other regions. With the pace “windows”, they "
-        "do so in their maintenance windows after a week’s notice; with “now”, at once. Their teams get a mail.",
+        "do so in their maintenance windows after a week’s notice; with “now”, at once. Their teams get a mail "
+        "with your reason.",
         is_relevant=lambda row: not row.lost_since,
         roles=(OperatorRole.FLEET,),
         arguments=(ActionArgument("pace", "Pace", lambda _actor, _row: list(draining.PACES)),),
@@ -352,6 +352,8 @@ def _lock_target(action: OperatorAction, target_id: UUID | str) -> Cluster | Reg
         raise NotFound(f"There is no such {action.target}.")
     if isinstance(row, Organization):
         return suspensions.lock_with_clusters(row.pk)
+    if isinstance(row, Region) and row.lost_since:  # a recovery's switch locks its cluster, and then the region
+        list(row.clusters.order_by("pk").select_for_update(no_key=True).values("pk"))
     if isinstance(row, User | Region):
         return type(row).objects.select_for_update(no_key=True).get(pk=row.pk)
     # A credential is locked by its own service, after its cluster.

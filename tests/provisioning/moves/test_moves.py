@@ -16,8 +16,8 @@ from provisioning.models import Cluster, Move, Orphan, PendingMaintenance, Regio
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, regions, stale_database
 from provisioning.services.maintenance.periodic import run_maintenance
-from provisioning.services.moves import draining
 from provisioning.services.moves.requests import MOVE_STEPS, move_cluster
+from provisioning.services.operator import draining
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.db_time import database_now
 from tests.engine_releases import PREVIOUS_RELEASE
@@ -121,6 +121,12 @@ def test_a_move_that_fails_leaves_the_cluster_serving(cluster, region, other, mo
         Cluster.objects.update(worker_crashes=MAX_WORKER_CRASHES, lease_expires_at=Now())
         reconcile_now(cluster)
     assert (run_until(operation).state, operation.error_code) == ("failed", "move_failed")
+    assert_stays(cluster, region, other)
+
+
+def test_a_revocation_does_not_wait_for_a_move(alice, cluster, region, other, move):
+    run_until(move(), "catch_up")
+    assert run_until(services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)).state == "succeeded"
     assert_stays(cluster, region, other)
 
 

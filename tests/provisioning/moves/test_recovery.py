@@ -9,12 +9,12 @@ from billing.models import UsageSpan
 from common.errors import Conflict, Temporary
 from provisioning import selectors, services
 from provisioning.domain.spec import Lifecycle
-from provisioning.errors import RegionUnreachable
+from provisioning.errors import NoCapacity, RegionUnreachable
 from provisioning.models import Cluster, Move, Region
 from provisioning.selectors import moves
 from provisioning.services import regions
-from provisioning.services.moves import lost_regions
 from provisioning.services.moves.requests import recover_cluster
+from provisioning.services.operator import lost_regions
 from tenants.db_time import database_now
 from tests.engine_releases import PREVIOUS_RELEASE
 from tests.provisioning.conftest import cluster_request
@@ -147,3 +147,24 @@ def test_a_suspended_cluster_is_recovered_without_a_start(alice, cluster, region
     assert (run_until(declare(region)).state, other.clusters) == ("succeeded", {})
     run_until(services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk))
     assert serves(other, cluster)
+
+
+@pytest.mark.parametrize("step", ["check_target", "copy_backups"])
+def test_a_region_that_returns_before_the_switch_keeps_its_cluster(cluster, region, other, archived_at, step):
+    operation = run_until(declare(region), step)
+    bring_back(region)
+    assert "responds again" in run_until(operation).error_message
+    reconcile_now(cluster, 3)
+    assert (serves(region, cluster), is_billed(cluster), other.clusters) == (True, True, {})
+    assert region.starts == (1 if step == "check_target" else 2), "a fenced engine needs its new placement"
+
+
+def test_a_cluster_that_cannot_start_is_recovered_once_more(alice, cluster, region, other, archived_at):
+    other.faults["start"] = [NoCapacity("Full.")] * 100
+    run_until(declare(region), "switch_region")
+    reconcile_now(cluster, 4)
+    bring_back(region)
+    act_on_region("declare-back", "pretend")
+    again = recover_cluster(actor=alice.actor, cluster_id=cluster.pk, region="pretend")
+    clear_remains()
+    assert (run_until(again).state, serves(region, cluster)) == ("succeeded", True)

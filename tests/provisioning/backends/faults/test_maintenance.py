@@ -12,7 +12,7 @@ from provisioning.errors import InvalidSpec
 from provisioning.models import Region as RegionRow
 from provisioning.reconciler import periodic
 from provisioning.services import regions
-from provisioning.services.moves.draining import list_relocations
+from provisioning.services.operator.draining import list_relocations
 from tenants.actor import SYSTEM
 from tests.provisioning.backends.faults.customers import SLUG, Customers, desired_of
 from tests.provisioning.backends.faults.region import ProxiedRegion
