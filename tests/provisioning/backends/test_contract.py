@@ -495,3 +495,4 @@ def test_a_key_is_renewed_without_drift_and_another_store_is_noticed(harness: Ha
         renewing.renew_key(shared.cluster_id)
         assert str(access._read_file(shared.cluster_id)).count(store.secret_key) == keys
         assert not harness.backend.observe(shared).drift
+    back_up(harness, shared, 900)
