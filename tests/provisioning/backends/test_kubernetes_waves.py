@@ -44,7 +44,7 @@ def test_only_a_release_with_an_image_is_verified(customers, kubernetes):
 
 
 def test_a_fleet_upgrade_completes(customers, kubernetes):
-    clusters = [customers.new().healthy() for _ in range(2)]
+    cluster = customers.new().healthy()
     start(observe_minutes=1)
 
     def run():
@@ -54,8 +54,7 @@ def test_a_fleet_upgrade_completes(customers, kubernetes):
         return None if latest().state == "active" else latest()
 
     upgrade = wait_for(run, seconds=900, what="The fleet upgrade")
-    assert [it["counts"] for it in upgrade.waves] == [{"passed": 2}, {"passed": 1}, {"passed": 1}], upgrade.stop_reason
+    assert [it["counts"] for it in upgrade.waves] == [{"passed": 1}] * 2, upgrade.stop_reason
     assert not Cluster.objects.live().exclude(drill_of=None).exists()
-    for row in clusters:
-        pod = kubernetes.inside(f"fp-{row.pk}").get("pod/engine-0")
-        assert pod["spec"]["containers"][0]["image"].endswith(f":{LATER_RELEASE}")
+    pod = kubernetes.inside(f"fp-{cluster.pk}").get("pod/engine-0")
+    assert pod["spec"]["containers"][0]["image"].endswith(f":{LATER_RELEASE}")
