@@ -8,14 +8,14 @@ from datetime import datetime
 from uuid import UUID
 
 from django.contrib.postgres.expressions import ArraySubquery
-from django.db.models import F, Q, QuerySet
+from django.db.models import F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 from django.utils import timezone
 
 from provisioning.domain.notices import HISTORY, MAX_OPEN_NOTICES, STATUS_PATH, NoticeKind, state_at
-from provisioning.models import Announcement, Cluster, Region
+from provisioning.models import Announcement, Cluster, Move, Region
 from tenants.actor import Actor
-from tenants.models import MailKind, Membership, Organization, OutgoingMail, User
+from tenants.models import Closure, ClosureState, MailKind, Membership, Organization, OutgoingMail, User
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission, Role
 
@@ -97,16 +97,26 @@ def _query_current(organization_id: UUID | None) -> QuerySet[Announcement]:
     if organization_id:
         own = Cluster.objects.for_organization(organization_id).named()
         is_concerned |= Q(regions__overlap=ArraySubquery(own.values("region")))
+        left = _query_recoveries(OuterRef("published_at")).filter(organization=organization_id)
+        is_concerned |= Q(regions__overlap=ArraySubquery(left.values("old_region")))
     return Announcement.objects.filter(is_concerned, is_draft=False).exclude(ends_at__lte=Now())
+
+
+def _query_recoveries(since: datetime | OuterRef) -> QuerySet[Move]:
+    """A lost region's notice tells of repeated jobs, so it still concerns the clusters that were recovered from it."""
+    return Move.objects.filter(is_recovery=True, switched_at__gte=since)
 
 
 def query_affected(row: Announcement) -> QuerySet[Organization]:
     """Return the organizations that get a notice's banner."""
     if not row.regions:
-        return Organization.objects.all()
-    return Organization.objects.filter(
-        pk__in=Cluster.objects.named().filter(region__in=row.regions).values("organization")
-    )
+        closed = Closure.objects.filter(state=ClosureState.COMPLETED, account_id=None)
+        return Organization.objects.exclude(pk__in=closed.values("organization"))
+    is_affected = Q(pk__in=Cluster.objects.named().filter(region__in=row.regions).values("organization"))
+    if row.published_at:
+        left = _query_recoveries(row.published_at).filter(old_region__in=row.regions)
+        is_affected |= Q(pk__in=left.values("organization"))
+    return Organization.objects.filter(is_affected)
 
 
 def query_recipients(row: Announcement) -> QuerySet[User]:

@@ -14,13 +14,16 @@ from django.utils import timezone
 from minio import Minio
 
 from console import status_page
-from provisioning.models import Announcement, Cluster, ClusterReading, KeptFigures, Region
+from provisioning.models import Announcement, Cluster, ClusterReading, KeptFigures, Move, Region
 from provisioning.monitoring.status import measuring, recording
 from provisioning.monitoring.status.static_copy import StatusCopier
+from provisioning.selectors.service_notices import query_recipients
 from tests.conftest import WebClient
+from tests.operator_site.operators import act
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.conftest import make_clusters
-from tests.provisioning.rows import make_backup
+from tests.provisioning.helpers import create_backup
+from tests.provisioning.rows import make_backup, offer_other_region
 
 pytestmark = pytest.mark.django_db
 
@@ -160,6 +163,43 @@ def test_an_unreachable_region_drafts_one_notice_for_each_outage(fleet):
     assert drafts_after() == []
     assert drafts_after(unreachable_since=EARLIER) == [["pretend"]]
     assert drafts_after(unreachable_since=None) == []
+    assert drafts_after(unreachable_since=EARLIER) == [["pretend"]]
+    Announcement.objects.create(kind="outage", text="Down", regions=["pretend"], published_at=Now())
+    assert drafts_after() == []
+
+
+def engines_of(slug):
+    recording.record_status()
+    return next((it["state"] for it in report()["components"] if it["id"] == f"{slug}/engines"), None)
+
+
+def test_the_pause_of_a_move_is_no_outage(orders):
+    offer_other_region()
+    Region.objects.update(answered_at=Now())
+    act("cluster_move", orders, region="other")
+    Cluster.objects.update(**available("False", "Moving"))
+    assert engines_of("pretend") == "unused"
+
+
+def test_a_lost_region_stays_an_outage_and_its_notice_follows_recovered_clusters(orders, alice, charlie, api):
+    create_backup(alice, orders)
+    offer_other_region()
+    lost = Region.objects.filter(pk="pretend")
+    lost.update(unreachable_since=EARLIER)
+    assert engines_of("pretend") == "unknown"
+    act("region_declare_lost", lost.get())
+    assert engines_of("pretend") == "outage"
+    (notice,) = Announcement.objects.all()
+
+    act("cluster_recover", orders, region="other")
+    Move.objects.update(switched_at=Now(), old_region="pretend")
+    Cluster.objects.update(region="other")
+    assert list(query_recipients(notice)) == [alice.user]
+    assert [len(api(it).get("/api/v1/notices").json()["items"]) for it in (alice, charlie)] == [1, 0]
+    lost.update(unreachable_since=None, answered_at=Now())
+    assert engines_of("pretend") == "outage"
+    lost.update(is_open=False)
+    assert engines_of("pretend") is None
 
 
 @pytest.mark.product

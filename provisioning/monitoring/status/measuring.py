@@ -81,7 +81,9 @@ def measure_regions(now: datetime) -> list[StatusComponent]:
     counts, probes, found = _count_clusters(), _probe_edges(), []
     for region in Region.objects.filter(Q(is_open=True) | Q(cluster_count__gt=0)).order_by("name", "pk"):
         count, connected = counts.get(region.pk, defaultdict(int)), probes.get(region.pk)
-        if region.maintenance_since:
+        if region.lost_since and (region.unreachable_since or not count["total"]):
+            engines = backups = ServiceHealth.OUTAGE
+        elif region.maintenance_since:
             engines = backups = ServiceHealth.MAINTENANCE
         elif region.unreachable_since or not region.answered_at or now - region.answered_at > MAX_AGE:
             # Engines serve without their region's API server, so only a connection can tell.

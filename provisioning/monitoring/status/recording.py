@@ -55,17 +55,19 @@ def record_status() -> None:
 def _draft_notices(drafted: dict[str, str], now: datetime) -> dict[str, str]:
     """Draft a notice for each unreachable region. Return when each outage began, so that a deleted draft stays so."""
     regions = Region.objects.filter(
-        unreachable_since__lt=now - DRAFT_AFTER, maintenance_since=None, cluster_count__gt=0
+        unreachable_since__lt=now - DRAFT_AFTER, maintenance_since=None, lost_since=None, cluster_count__gt=0
     )
     outages = dict(regions.values_list("pk", "unreachable_since"))
-    # The lock waits for an operator who is just publishing one.
-    obsolete = Announcement.objects.filter(is_automatic=True).exclude(regions__overlap=list(outages))
-    for row in obsolete.select_for_update():
-        audit.record(SYSTEM, action="operator.announcement.removed", target=row, changes={"name": (row.text, None)})
-        row.delete()
     troubles = Announcement.objects.filter(kind__in=(NoticeKind.DISRUPTION, NoticeKind.OUTAGE)).exclude(
         ends_at__lte=now
     )
+    published = troubles.exclude(published_at=None).values_list("regions", flat=True)
+    untold = set(outages).difference(*published) if outages else ()
+    # The lock waits for an operator who is just publishing one.
+    obsolete = Announcement.objects.filter(is_automatic=True).exclude(regions__overlap=list(untold))
+    for row in obsolete.select_for_update():
+        audit.record(SYSTEM, action="operator.announcement.removed", target=row, changes={"name": (row.text, None)})
+        row.delete()
     for slug, since in outages.items():
         if drafted.get(slug) != str(since) and not troubles.filter(regions__contains=[slug]).exists():
             row = Announcement.objects.create(

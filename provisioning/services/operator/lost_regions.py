@@ -61,7 +61,7 @@ def declare_back(run: ActionRun, region: Region) -> None:
         raise Conflict("This region still does not respond.")
     Region.objects.filter(pk=region.pk).update(lost_since=None)
     Cluster.objects.filter(region=region, is_lost=True).update(is_lost=False)
-    run.notes.append("Recovered clusters stay where they are now.")
+    run.notes.append("Recovered clusters stay where they are now. End the region’s service notice with an update.")
 
 
 def _plan(rows: QuerySet[Cluster]) -> Iterator[tuple[Cluster, Region | str]]:
