@@ -27,10 +27,17 @@ class _Pipe(io.RawIOBase):
 
 
 def stream_zip(files: Iterable[tuple[str, Iterable[Any]]]) -> Iterator[bytes]:
-    """Yield an archive with a line for each record. After an error it has no end, so it cannot pass for complete."""
+    """Yield an archive with a line for each record. Bytes are a finished file, whose name has its suffix.
+
+    After an error it has no end, so it cannot pass for complete.
+    """
     pipe = _Pipe()
     with ZipFile(pipe, "w", ZIP_DEFLATED) as archive:
         for name, records in files:
+            if isinstance(records, bytes):
+                archive.writestr(name, records)
+                yield pipe.take()
+                continue
             with archive.open(f"{name}.jsonl", "w", force_zip64=True) as file:
                 for record in records:
                     line = json.dumps(record, default=_to_text, ensure_ascii=False)

@@ -6,6 +6,7 @@ import json
 import subprocess
 import sys
 from datetime import UTC, datetime
+from threading import Lock
 from typing import Any
 
 from django.db import connection
@@ -34,6 +35,8 @@ from billing.pricing.tax import Party, TaxRule
 from common.errors import Temporary
 
 _TIMEOUT_SECONDS = 120
+# Each child takes about 100 MB, and exports do not wait in the web server's queue for PDFs.
+_one_child = Lock()
 
 
 def write_pdf(invoice: Invoice) -> Download:
@@ -53,7 +56,8 @@ def convert_html(html: str, xml: str, created_at: datetime) -> bytes:
     # -P keeps the modules beside the program from hiding those of libraries.
     command = [sys.executable, "-P", pdf_writer.__file__]
     try:
-        result = subprocess.run(command, input=request, capture_output=True, timeout=_TIMEOUT_SECONDS, check=False)
+        with _one_child:
+            result = subprocess.run(command, input=request, capture_output=True, timeout=_TIMEOUT_SECONDS, check=False)
     except subprocess.TimeoutExpired:
         raise Temporary("The PDF took too long to make. Try again in a minute.", retry_after_seconds=60) from None
     if result.returncode:

@@ -108,4 +108,5 @@ def _active() -> QuerySet[AlertSubscription]:
         cluster__deleted_at=None,
         membership__role__in=_READERS,
         membership__user__is_active=True,
+        membership__user__closes_at=None,
     )

@@ -67,6 +67,8 @@ def unzip(content):
     with ZipFile(io.BytesIO(content)) as archive:
         return {
             name.removesuffix(".jsonl"): [json.loads(line) for line in archive.read(name).splitlines()]
+            if name.endswith(".jsonl")
+            else archive.read(name)
             for name in archive.namelist()
         }
 

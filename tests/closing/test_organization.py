@@ -10,6 +10,7 @@ from django.db.models.functions import Now
 from django.urls import reverse
 
 from billing.entitlements import count_free_organizations
+from billing.errors import PdfUnavailable
 from billing.models import Invoice, InvoiceLine, Plan
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
@@ -18,6 +19,7 @@ from billing.services.invoice_mails import queue_due_mails
 from billing.services.invoices import run_invoices
 from billing.services.receivables import take_in_invoices
 from provisioning import services
+from provisioning.backends.engine.store import StoreClient
 from provisioning.domain.operator_notes import with_note
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Region
@@ -35,6 +37,7 @@ from tests.closing.steps import ORGANIZATION, advance, close, columns_with, end_
 from tests.conftest import web_role
 from tests.factories import make_invitation, make_person
 from tests.operator_site.operators import act
+from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR, create_backup, create_healthy, reconcile_until_idle, reloaded
 from tests.provisioning.rows import put_on_former_engine
@@ -51,6 +54,7 @@ def owner(api, alice):
 
 def test_the_export_has_all_rows_and_no_secret(owner, alice, bob, charlie, orders, monkeypatch):
     monkeypatch.setattr(export, "PAGE_ROWS", 2)
+    monkeypatch.setattr(export, "write_pdf", Mock(side_effect=PdfUnavailable("No Pango.")))
     new = access.create_credential(actor=alice.actor, cluster_id=orders.pk, name="worker")
     invitation, invoice = make_invitation(alice.organization)[0], issue(alice)
     orders.operations.update(error_message=with_note("Failed.", "see /var/log"))
@@ -60,10 +64,20 @@ def test_the_export_has_all_rows_and_no_secret(owner, alice, bob, charlie, order
 
     assert {row["user__email"] for row in files["memberships"]} == {alice.user.email, bob.user.email}
     assert (files["clusters"][0]["name"], files["invoices"][0]["number"]) == ("orders", invoice.number)
+    assert files["invoices/missing-pdfs"] == [{"number": invoice.number, "reason": "No Pango."}]
     events = AuditEvent.objects.filter(organization=alice.organization)
     assert sorted(row["id"] for row in files["audit-events"]) == sorted(str(row.pk) for row in events)
     for text in (new.secret, new.secret_row.digest, invitation.token_digest, "/var/log", "Birch"):
         assert text not in str(files)
+
+
+@pytest.mark.product
+def test_the_export_has_the_documents_of_its_own_invoices(owner, alice, charlie):
+    change_details(actor=alice.actor, details={"country": "DE"})
+    invoice, _ = issue(alice), issue(charlie)
+    files = read_download(owner.get(f"{ORGANIZATION}/export"))
+    documents = {name: content[:4] for name, content in files.items() if name.startswith("invoices/")}
+    assert documents == {f"invoices/{invoice.number}.pdf": b"%PDF", f"invoices/{invoice.number}.xml": b"<?xm"}
 
 
 def test_a_preview_and_a_wrong_name_change_nothing(owner, alice, orders, api):
@@ -71,6 +85,7 @@ def test_a_preview_and_a_wrong_name_change_nothing(owner, alice, orders, api):
     before = fingerprint_rows(alice.organization)
     notes = " ".join(owner.post(f"{CLOSURE}?dry_run=true").json()["notes"])
     assert "“orders” is then deleted" in notes
+    assert "cuts values at 64 KiB" in notes
     assert f"{invoice.number} is still open" in notes
     assert close(owner, ORGANIZATION, "acorn").json()["field"] == "typed_name"
     assert close(admin, ORGANIZATION, "Acorn").status_code == 403
@@ -200,6 +215,32 @@ def test_it_waits_for_a_stale_database_a_suspension_and_a_region(owner, alice, o
     assert owner.delete(CLOSURE).status_code == 409
     assert orders.operations.filter(kind="delete").count() == 1
     assert run_all().state == "completed"
+
+
+@pytest.mark.product
+def test_a_lost_region_is_awaited_for_a_week_but_its_store_is_emptied(owner, alice, orders, settings, tmp_path):
+    def after(days):
+        Region.objects.update(lost_since=Now() - timedelta(days=days), unreachable_since=Now() - timedelta(days=9))
+        advance()
+        return Closure.objects.get()
+
+    create_backup(alice, orders)
+    close(owner, ORGANIZATION, "Acorn")
+    end_windows()
+    assert "A region has not deleted" in after(6).waits_for
+    with served_store(tmp_path) as store:
+        bucket = StoreClient(store)
+        bucket.ensure_bucket()
+        for folder in (orders.pk, "other"):
+            bucket.write(f"{folder}/segment", b"state")
+        values = {name: getattr(store, name) for name in ("endpoint", "bucket", "region", "access_key", "secret_key")}
+        settings.BACKUP_STORE = values | {"secret_key": "wrong"}
+        assert "store of a lost region" in after(8).waits_for
+        settings.BACKUP_STORE = values
+        assert "may survive in a lost region" in str(after(8).report["kept"])
+        assert list(bucket.keys("")) == ["other/segment"]
+    connection.check_constraints()
+    assert (Region.objects.get(pk="pretend").cluster_count, columns_with("Acorn", "orders")) == (0, set())
 
 
 def test_a_crash_leaves_no_half_step(owner, alice, orders):

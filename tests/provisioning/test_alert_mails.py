@@ -89,7 +89,7 @@ def test_a_delayed_mail_is_dropped_when_a_later_one_contradicts_it(region, clust
     assert deliver() == [WELL_AGAIN]
 
 
-@pytest.mark.parametrize("change", ["unsubscribed", "left", "billing", "deactivated", "suspended"])
+@pytest.mark.parametrize("change", ["unsubscribed", "left", "billing", "deactivated", "closing", "suspended"])
 def test_mails_end_with_their_reason(region, cluster, alice, bob, change):
     report(region, 7)
     if change == "unsubscribed":
@@ -100,6 +100,8 @@ def test_mails_end_with_their_reason(region, cluster, alice, bob, change):
         Membership.objects.filter(user=bob.user).update(role="billing")
     elif change == "deactivated":
         User.objects.filter(pk=bob.user.pk).update(is_active=False)
+    elif change == "closing":
+        User.objects.filter(pk=bob.user.pk).update(closes_at=Now())
     else:
         services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
     assert (deliver(), report(region, 0, minutes_later=15)) == ([], 0)

@@ -8,12 +8,13 @@ from typing import Any
 from django.apps import apps
 from django.contrib.admin.models import LogEntry
 from django.db import connection
-from django.db.models import CharField, Func, TextField, UUIDField, Value
+from django.db.models import CharField, Func, Q, TextField, UUIDField, Value
 from django.db.models.functions import Cast
 
 from billing.models import BillingAccount, Invoice, Payer
 from billing.providers import has_provider
 from provisioning.models import Cluster, Installation
+from provisioning.services.closing.stranded import IS_STRANDED
 from provisioning.services.closing.tables import ACCOUNT_TABLES, MENTIONS, ORGANIZATION_TABLES, OwnedTable
 from tenants import audit
 from tenants.actor import SYSTEM
@@ -44,12 +45,16 @@ def erase_organization(closure: Closure, organization: Organization) -> None:
     ]
     if Payer.objects.for_organization(key).exists():
         kept.append(f"The payment provider’s record of {'payments' if has_provider() else 'the customer and its card'}")
+    has_lost = Cluster.objects.for_organization(key).filter(IS_STRANDED | Q(moves__has_old_engine=True)).exists()
+    if has_lost:
+        kept.append("Workflow data that may survive in a lost region, until it returns and an operator deletes that")
     _delete_references(organization)
     # The suspension stays, so that an operator can still lift its bar on the former owner and admins.
     Organization.objects.filter(pk=key).exclude(suspension_reason="").update(suspension_reason="Closed.")
     announce(closure)
     audit.record(SYSTEM, action="organization.closed", target=organization)
-    removed = ["All workflow data, in the regions and in the backup store", "The name and the billing details"]
+    regions = "the remaining regions" if has_lost else "the regions"
+    removed = [f"All workflow data, in {regions} and in the backup store", "The name and the billing details"]
     _complete(closure, ORGANIZATION_TABLES, removed, kept)
 
 
@@ -94,7 +99,11 @@ def erase_account(closure: Closure, user: User) -> None:
         model._base_manager.alias(as_text=text).filter(as_text__iregex=pattern).update(
             **{column: Cast(replaced, field)}
         )
-    kept = ["What the person created in organizations", "Invoices of organizations, unchanged"]
+    kept = [
+        "What the person created in organizations",
+        "The address in clusters’ own records of the repairs and erasures that the person requested",
+        "Invoices of organizations, unchanged",
+    ]
     _complete(closure, ACCOUNT_TABLES, ["Sessions, invitations and records of mail"], kept)
 
 

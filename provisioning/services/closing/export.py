@@ -5,13 +5,19 @@ The request's transaction has ended by then. Each page has its own, so that a sl
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import Any
 from uuid import UUID
 
 from django.db import transaction
 from django.db.models import QuerySet
 
+from billing.documents.einvoice import explain_missing_xml, write_xml
+from billing.documents.pdf import write_pdf
+from billing.errors import PdfUnavailable
+from billing.models import Invoice
+from common.errors import Temporary
 from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
 from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
@@ -22,13 +28,33 @@ PAGE_ROWS = 2000
 
 
 def stream_export(subject: Organization | User) -> Iterator[bytes]:
-    """Return a ZIP file with a JSON Lines file for each table. The caller has checked the right to it."""
+    """Return a ZIP file with JSON Lines for each table, and the invoices. The caller has checked the right to it."""
     if isinstance(subject, Organization):
         files = [(it.file, _read(it, it.rows_of(subject.pk), subject.pk, None)) for it in ORGANIZATION_TABLES]
     else:
         joined = list(subject.memberships.values_list("organization", flat=True))
         files = [(it.file, _read_account(it, subject.pk, joined)) for it in ACCOUNT_TABLES]
-    return stream_zip((name.replace(" ", "-"), records) for name, records in files if name)
+    tables = ((name.replace(" ", "-"), records) for name, records in files if name)
+    return stream_zip(chain(tables, _write_invoices(subject.pk) if isinstance(subject, Organization) else ()))
+
+
+def _write_invoices(organization_id: UUID) -> Iterator[tuple[str, Iterable[Any]]]:
+    """Yield the final invoices and credit notes. A server that cannot write PDFs must not withhold all the rest."""
+    with transaction.atomic():
+        scope(organization_id=organization_id)
+        invoices = list(Invoice.objects.for_organization(organization_id).exclude(number="").order_by("number"))
+    missing = []
+    for invoice in invoices:
+        with transaction.atomic():
+            scope(organization_id=organization_id)
+            documents = [] if explain_missing_xml(invoice) else [write_xml(invoice)]
+            try:
+                documents.append(write_pdf(invoice))
+            except (PdfUnavailable, Temporary) as error:
+                missing.append({"number": invoice.number, "reason": error.message})
+        yield from ((f"invoices/{it.name}", it.content) for it in documents)
+    if missing:
+        yield "invoices/missing-pdfs", missing
 
 
 def _read_account(table: OwnedTable, user_id: UUID, joined: list[UUID]) -> Iterator[Any]:

@@ -25,6 +25,7 @@ from provisioning.services import stale_database
 from provisioning.services.backups import purge_backups
 from provisioning.services.changes import save_change
 from provisioning.services.closing import erasure
+from provisioning.services.closing.stranded import IS_STRANDED, empty_folders, force_deletions
 from provisioning.services.operator.suspensions import lock_with_clusters
 from provisioning.services.validation import validate_deletion
 from tenants import audit
@@ -46,7 +47,7 @@ def has_due() -> bool:
 
 
 def advance_due() -> None:
-    """Take a batch of steps. Safe to run concurrently. Calls the payment provider, outside any transaction."""
+    """Take a batch of steps. Safe to run concurrently. Calls stores and the payment provider, in no transaction."""
     for _ in range(BATCH):
         if stale_database.is_stale() or (closure := _claim()) is None:
             return
@@ -107,6 +108,7 @@ def _delete_resources(closure: Closure) -> None:
     for row in gone.distinct():
         purge_backups(row)
     _request_deletions(closure, database_now())
+    force_deletions(organization.pk)
     if remainder := _find_remainder(organization):
         _update(closure, waits_for=remainder, due_at=Now() + DELETION_INTERVAL)
     else:
@@ -118,8 +120,10 @@ def _request_deletions(closure: Closure, now: datetime) -> None:
     # The deletion limit would stop what the system requests by itself.
     kind = PrincipalKind.OPERATOR if closure.is_by_operator else PrincipalKind.PERSON
     actor = Actor(kind, closure.requester_id, "The organization’s closure", closure.organization_id)
-    # A restore test deletes its copy by itself, except on a former engine.
-    rows = Cluster.objects.for_organization(closure.subject_id).live().filter(Q(drill_of=None) | ~IS_MANAGED)
+    # A restore test deletes its copy by itself, except on a former engine or in a lost region.
+    rows = (
+        Cluster.objects.for_organization(closure.subject_id).live().filter(Q(drill_of=None) | ~IS_MANAGED | IS_STRANDED)
+    )
     for row in rows.annotate(now=Now()):
         if row.lifecycle != Lifecycle.DELETED or row.is_deletion_paused or (row.delete_after or now) > now:
             validator = validate_deletion(True) if is_managed(row.release_id) else FormerHook.VALIDATE_DELETION(True)
@@ -130,19 +134,23 @@ def _find_remainder(organization: Organization) -> str:
     clusters = Cluster.objects.for_organization(organization.pk)
     if clusters.live().exists():
         return "A region has not deleted all clusters yet."
-    backups = Backup.objects.for_organization(organization.pk).exclude(state=BackupState.REMOVED)
+    reachable = clusters.exclude(IS_STRANDED)
+    backups = Backup.objects.filter(cluster__in=reachable).exclude(state=BackupState.REMOVED)
     is_stored = Q(cleanup_due_at__isnull=False) | Q(folders__location__in=executor.all_stores())
-    if backups.exists() or clusters.filter(is_stored).exists():
+    if backups.exists() or reachable.filter(is_stored).exists():
         return "The backup store has not deleted everything yet."
     orphans = Orphan.objects.filter(Q(organization=organization) | Q(cluster_id__in=clusters.values("pk")))
     # What a lost region has becomes an orphan if that ever returns.
     has_remains = Q(has_old_engine=True, old_region__lost_since=None) | ~Q(published_name="")
     moves = Move.objects.for_organization(organization.pk).filter(has_remains)
-    is_left = orphans.filter(ended_at=None).exists() or moves.exists()
+    is_left = orphans.filter(ended_at=None).exclude(IS_STRANDED).exists() or moves.exists()
     return "A region still has resources of a deleted cluster." if is_left else ""
 
 
 def _settle(closure: Closure) -> None:
+    if not empty_folders(closure.subject_id):
+        _update(closure, waits_for="The backup store of a lost region has not deleted everything yet.")
+        return
     if not _is_settled(closure, Organization.objects.get(pk=closure.subject_id)):
         return
     customers = Payer.objects.for_organization(closure.subject_id).values_list("customer_id", flat=True)

@@ -38,6 +38,11 @@ def close_organization(run: ActionRun, organization: Organization) -> None:
         ),
         f"All backups ({backups}) and log archives are then deleted, also those of deleted clusters.",
     ]
+    if clusters.live().exists():
+        run.notes.append(
+            "Workflow data can be downloaded only before closing, from running clusters. That download cuts values at "
+            "64 KiB, and lacks the deployed files, such as the models’ XML. Save those separately."
+        )
     follow_closure(run, organization)
     run.notes += [
         *(
@@ -75,6 +80,8 @@ def close_account(run: ActionRun, user: User) -> None:
         "The account is then deleted with its addresses, password, second factors, company sign-in, sessions, "
         "memberships, invitations and queued mail. Its address can sign up again.",
         "Audit trails keep its events under a pseudonym. Invoices stay unchanged.",
+        "Invoices that were mailed to its address then go to the owner and the members with the billing role.",
+        "Clusters keep its address in their own records of the repairs and erasures that it requested.",
     ]
 
 
