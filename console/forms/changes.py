@@ -66,7 +66,7 @@ class ResizeForm(ChoiceForm):
         return {"size": super().service_arguments()["plan_type"]}
 
 
-class MoveForm(ChoiceForm):
+class TargetRegionForm(ChoiceForm):
     """The target region of a move or recovery."""
 
     choice_field = "region"

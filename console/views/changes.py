@@ -18,8 +18,8 @@ from console.forms import (
     ConfirmForm,
     DowngradeForm,
     FormerDataForm,
-    MoveForm,
     ResizeForm,
+    TargetRegionForm,
     TypedNameForm,
     UpgradeForm,
     archive_choices,
@@ -189,13 +189,13 @@ CHOICES = {
         "The cluster keeps its address, credentials, instances, history, settings and backups. Clients pause, usually "
         "for well under a minute, and reconnect by themselves.",
         Change.MOVE, move_cluster,
-        form=MoveForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
+        form=TargetRegionForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
     ),
     "recover": ChoicePage(
         "Recover in another region", "Recover cluster",
         "The cluster starts from its newest archived time or backup, with its address, credentials and settings.",
         Change.RECOVER, recover_cluster,
-        form=MoveForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
+        form=TargetRegionForm, choices=_regions, empty_message="No other region can accept this cluster at present.",
     ),
     "archive": ChoicePage(
         "Point-in-time recovery", "Save setting",

@@ -43,8 +43,9 @@ from provisioning.services.points_in_time import choose_pinned_number
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.store_folders import is_changing_store
 
-# An engine asks for its placement every 10 s, first the store and then Flowplane.
+# An engine asks its store for the placement every 10 s, but Flowplane only once a minute while that store answers.
 FENCE_TIME = timedelta(seconds=30)
+EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
 # Leaves most of the lease to a slow store.
 COPY_SECONDS = 5.0
 
@@ -196,13 +197,15 @@ class _Steps:
         # An engine that may still be serving is stopped only once something can replace it.
         self._require_source()
         progress.raise_placement(row, move)
-        with suppress(Temporary):  # the store may be lost too
+        extra_time = EXTRA_TIME_WITHOUT_STORE
+        with suppress(Temporary):
             address.write_owner(bucket_of(row.region), row.pk, move.number)
+            extra_time = timedelta()
         previous = executor.previous_store_of(row.region_id)
         if previous and Cluster.objects.filter(is_changing_store(), pk=row.pk):  # the engine may still use that
             with suppress(Temporary):
                 address.write_owner(StoreClient(previous, RECONCILE_TIMEOUT), row.pk, move.number)
-        progress.advance(row, move, StepKind.FENCE)
+        progress.advance(row, move, StepKind.FENCE, step_since=Now() + extra_time)
         return None
 
     def _is_blocked(self) -> bool:

@@ -28,7 +28,7 @@ def advance(row: Cluster, move: Move, step: StepKind, **fields: Any) -> None:
     """Begin the next step."""
     _require_lease(row)
     move.step = step
-    Move.objects.filter(pk=move.pk).update(step=step, step_since=Now(), **fields)
+    Move.objects.filter(pk=move.pk).update(step=step, **{"step_since": Now(), **fields})
 
 
 @transaction.atomic

@@ -133,7 +133,9 @@ def test_the_second_site_stands_in_for_a_lost_store(cluster, region, other, arch
     settings.SECOND_SITES = {"pretend": {**settings.BACKUP_STORE, "bucket": "second"}}
     site, region.faults["store"] = FakeBucket(dict(region.store.objects)), [Temporary("Down.")] * 100
     monkeypatch.setattr(moves, "StoreClient", lambda *_: site)
-    run_until(declare(region))
+    operation = run_until(declare(region), "fence")
+    assert Move.objects.get().step_since > database_now(), "an engine that reaches its store learns of this later"
+    run_until(operation)
     unfenced = region.add_point(cluster.pk, database_now())
     bring_back(region)
     clear_remains()
