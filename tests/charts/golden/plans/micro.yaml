@@ -345,6 +345,8 @@ spec:
           value: 0.0.0.0:9600
         - name: FLOWPLANE_ENGINE_MEMORY_LIMIT
           value: '128'
+        - name: FLOWPLANE_ENGINE_PLACEMENT
+          value: '0'
         - name: FLOWPLANE_ENGINE_TLS_CERTIFICATE
           value: /tls/tls.crt
         - name: FLOWPLANE_ENGINE_TLS_KEY
