@@ -64,7 +64,7 @@ def overview(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespon
     window = read.window_of(detail.row)
     initial = format_hours(window.hours) | {"is_volunteer": window.is_volunteer}
     form = MaintenanceWindowForm(request.POST or None, initial=initial)
-    if form.is_valid() and call_service(form, partial(form.save, actor, cluster_id)):
+    if form.is_valid() and call_service(form, partial(form.save, actor, cluster_id)) is not None:
         messages.success(request, "The maintenance window was saved.")
         return redirect(_PAGE, cluster_id)
     context = {"cluster": detail, "form": form, "window": window, "pending": read.list_pending(detail.row)}

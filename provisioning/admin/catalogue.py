@@ -107,7 +107,8 @@ class RegionAdmin(CatalogueAdmin):
         """Add the computed status fields for an existing region."""
         return (
             *super().get_readonly_fields(request, obj),
-            *(("state", "utilization", "last_response", "installed_releases", "unverified_releases") if obj else ()),
+            *(("state", "utilization", "last_response", "installed_releases") if obj else ()),
+            "image_check" if obj else "unverified_releases",
         )
 
     def is_in_use(self, row: Any) -> bool:

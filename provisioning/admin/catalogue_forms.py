@@ -31,6 +31,9 @@ class RegionForm(AvailabilityForm):
 
     availability_field = "is_open"
 
+    class Meta:
+        help_texts: ClassVar = {"unverified_releases": "Remove a release to offer it here without a verified image."}
+
     def clean(self) -> None:
         """Check the slug, domain, labels and backend."""
         super().clean()
@@ -43,6 +46,9 @@ class RegionForm(AvailabilityForm):
             for label in sorted(set(self.instance.labels) - set(self.value_of("labels"))):
                 if count := clusters.filter(required_labels__contains=[label]).count():
                     self.refuse("labels", f"{label} is required by {count} of this region’s clusters. Drain it first.")
+        added = set(self.cleaned_data.get("unverified_releases", ())) - set(self.instance.unverified_releases)
+        if added and self.changes("unverified_releases"):
+            self.refuse("unverified_releases", "You can only remove releases here.")
         if self.changes("backend") and self.value_of("backend") == "local":
             self.refuse(
                 "backend",

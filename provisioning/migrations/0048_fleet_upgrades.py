@@ -16,13 +16,17 @@ class Migration(migrations.Migration):
     operations = [
         migrations.AddField(
             model_name="region",
+            name="image_check",
+            field=models.TextField(blank=True, db_default="", default="", editable=False),
+        ),
+        migrations.AddField(
+            model_name="region",
             name="unverified_releases",
             field=django.contrib.postgres.fields.ArrayField(
                 base_field=models.CharField(max_length=20),
                 blank=True,
                 db_default=[],
                 default=list,
-                editable=False,
                 size=None,
             ),
         ),
@@ -115,6 +119,8 @@ class Migration(migrations.Migration):
                 ),
                 ("detail", models.TextField(blank=True)),
                 ("resumed_at", models.DateTimeField(null=True)),
+                ("suspended_since", models.DateTimeField(null=True)),
+                ("suspended_for", models.DurationField(null=True)),
                 ("known_failures", models.BigIntegerField(default=0)),
                 (
                     "created_at",

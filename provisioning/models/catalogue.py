@@ -59,9 +59,8 @@ class Region(models.Model):
     # None until the first check, and in a region that fetches releases on demand.
     installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
     # A region that fetches releases offers these only once it has pulled their images.
-    unverified_releases = ArrayField(
-        models.CharField(max_length=20), default=list, db_default=[], blank=True, editable=False
-    )
+    unverified_releases = ArrayField(models.CharField(max_length=20), default=list, db_default=[], blank=True)
+    image_check = models.TextField(blank=True, default="", db_default="", editable=False)
     # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
     # from a newer database, however far this one has counted since.
     sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")

@@ -81,6 +81,9 @@ class WaveMember(models.Model):
     # After a resume, earlier exits and this number of failed commands no longer count.
     resumed_at = models.DateTimeField(null=True)
     known_failures = models.BigIntegerField(default=0)
+    # Time in which an upgraded cluster does not run is added to its observation.
+    suspended_since = models.DateTimeField(null=True)
+    suspended_for = models.DurationField(null=True)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     class Meta:

@@ -36,12 +36,17 @@ def verify_due() -> None:
             lacking = executor.backend_of(region.slug, region.backend).verify_releases(wanted)
         except (Temporary, Permanent) as error:
             logger.warning("could not verify the releases of region %s: %s", region.slug, error.message)
+            lacking, result = wanted, error.message
         else:
-            _change(region, removed=set(region.unverified_releases) - set(lacking))
+            result = "No machine has pulled the image yet."
+        _change(region, removed=set(region.unverified_releases) - set(lacking))
+        Region.objects.filter(pk=region.pk).update(image_check=result if lacking else "")
 
 
 def _list_due() -> QuerySet[Region]:
-    return Region.objects.filter(maintenance_since=None, unreachable_since=None).exclude(unverified_releases=[])
+    # After an operator has emptied the list, one more call deletes what the check has left in the region.
+    reachable = Region.objects.filter(maintenance_since=None, unreachable_since=None)
+    return reachable.exclude(unverified_releases=[], image_check="")
 
 
 def _offered(releases: QuerySet[Release]) -> list[str]:

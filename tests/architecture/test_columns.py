@@ -69,6 +69,7 @@ REASONS = {
     "provisioning.WaveMember.target": "a version",
     "provisioning.WaveMember.status": "one of its statuses",
     "provisioning.WaveMember.detail": "our own sentence, an operation's error or an operator's reason",
+    "provisioning.Region.image_check": "why a region has not pulled a release’s image",
     "provisioning.Region.unverified_releases": "versions from the catalogue",
     "provisioning.SleepCalendar.weekdays": "numbers of weekdays",
     "provisioning.SleepCalendar.time_zone": "an IANA name",

@@ -1,12 +1,15 @@
 """Fleet upgrades on the operator site and in its API, and the check of a release's image."""
 
 import re
+from datetime import UTC, datetime
 from html import unescape
+from unittest.mock import Mock
 
 import pytest
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import executor, services
+from provisioning.backends.kubernetes import image_checks
 from provisioning.errors import InvalidSpec
 from provisioning.models import Channel, FleetUpgrade, Region, Release
 from provisioning.services import release_checks
@@ -71,3 +74,23 @@ def test_a_kubernetes_region_offers_a_release_only_once_it_has_the_image(site, a
     region.releases = [version]
     release_checks.verify_due()
     assert not change(site, stable, default_release=version)
+
+
+def test_a_refused_image_check_shows_its_cause_until_an_operator_overrides_it(site, region, monkeypatch):
+    api = Mock(now=datetime(2080, 1, 2, tzinfo=UTC))
+    old = {"metadata": {"name": "old", "uid": "1", "creationTimestamp": "2080-01-01T00:00:00Z"}}
+    api.get.return_value, api.apply.return_value, api.find.return_value.items = old, old, []
+    monkeypatch.setattr(image_checks, "_build", Mock())
+    monkeypatch.setattr(image_checks, "find_references", lambda _objects: [])
+    monkeypatch.setattr(region, "verify_releases", lambda it: image_checks.find_unverified(api, Mock(), Mock(), it))
+    rows = Region.objects.filter(pk="pretend")
+    monkeypatch.setitem(executor.BACKENDS, "kubernetes", lambda _slug: region)
+    rows.update(backend="kubernetes", unverified_releases=[LATER_RELEASE])
+    release_checks.verify_due()
+    assert "refuses the pod" in page(site, "provisioning_region_change", "pretend")
+
+    assert "unverified_releases" in change(site, rows.get(), unverified_releases="9")
+    assert not change(site, rows.get(), unverified_releases="")
+    assert "unverified_releases" in AuditEvent.objects.get(action="operator.region.changed").changes
+    release_checks.verify_due()
+    assert (api.delete.call_count, release_checks.has_due()) == (1, False)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-import logging
 from collections.abc import Sequence
 from dataclasses import replace
 
+from common.errors import Temporary
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.copies import find_references, read_original
@@ -19,8 +19,6 @@ from provisioning.backends.kubernetes.reservation import WAIT_SECONDS
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.system import digest_of
 from provisioning.domain.spec import DesiredRelease
-
-logger = logging.getLogger(__name__)
 
 # Flowplane may write only to namespaces with this prefix.
 CHECKS = "fp-image-checks"
@@ -41,7 +39,14 @@ def find_unverified(api: Api, charts: Charts, settings: KubernetesSettings, vers
     lacking = [version for version in versions if not _has_started(api, settings, _build(charts, version))]
     if not lacking:
         api.delete(NAMESPACE, "", CHECKS, uid=str(meta(namespace)["uid"]))
+    elif len(lacking) == len(versions) and _refuses_pods(api, namespace):
+        raise Temporary(f"The region refuses the pod that verifies an image. See the events in the namespace {CHECKS}.")
     return lacking
+
+
+def _refuses_pods(api: Api, namespace: Object) -> bool:
+    age = api.now - parse_time(str(meta(namespace)["creationTimestamp"]))
+    return age.total_seconds() > WAIT_SECONDS and not api.find(POD, CHECKS, selector=_CHECK).items
 
 
 def _has_started(api: Api, settings: KubernetesSettings, wanted: Object) -> bool:
@@ -51,10 +56,7 @@ def _has_started(api: Api, settings: KubernetesSettings, wanted: Object) -> bool
             api.apply(SECRET, CHECKS, content | {"metadata": {"name": reference.name}})
     applied = meta(api.apply(STATEFUL_SET, CHECKS, wanted))
     pods = [Pod(found) for found in api.find(POD, CHECKS, selector=f"{_CHECK}={applied['name']}").items]
-    is_refused = not pods and (api.now - parse_time(str(applied["creationTimestamp"]))).total_seconds() > WAIT_SECONDS
-    if is_refused:
-        logger.warning("region %s refuses the pod that verifies an image, so it is taken on trust", settings.region)
-    elif not any(pod.is_engine_up or pod.last_termination for pod in pods):
+    if not any(pod.is_engine_up or pod.last_termination for pod in pods):
         return False
     api.delete(STATEFUL_SET, CHECKS, applied["name"], uid=str(applied["uid"]))
     return True

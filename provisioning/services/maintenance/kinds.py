@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from django.db.models import Q
 
+from provisioning.conditions import ARCHIVE_FAILING
 from provisioning.domain.enums import ConditionStatus, ConditionType
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Operation, PendingMaintenance
@@ -24,6 +25,9 @@ def is_serving(path: str = "cluster__") -> Q:
     return Q((f"{path}lifecycle", Lifecycle.RUNNING), (f"{path}conditions__contains", available))
 
 
+IS_ARCHIVE_FAILING = Q(cluster__conditions__contains=[{"reason": ARCHIVE_FAILING}])
+# An archive that already fails would count against the new release. An urgent upgrade may be what repairs it.
+_CAN_BE_JUDGED = ~IS_ARCHIVE_FAILING | Q(member__upgrade__is_urgent=True)
 # A fleet upgrade that is complete may still wait for suspended clusters.
 _IS_PERMITTED = Q(member=None) | Q(
     member__upgrade__state__in=(FleetState.ACTIVE, FleetState.COMPLETED), member__upgrade__lacks_observations=False
@@ -44,7 +48,7 @@ class KindRules:
 
 
 KINDS: dict[str, KindRules] = {
-    MaintenanceKind.UPGRADE: KindRules("release_id", is_serving() & _IS_PERMITTED),
+    MaintenanceKind.UPGRADE: KindRules("release_id", is_serving() & _IS_PERMITTED & _CAN_BE_JUDGED),
     MaintenanceKind.MOVE: KindRules("region_id", is_serving() | Q(cluster__lifecycle=Lifecycle.SUSPENDED)),
 }
 

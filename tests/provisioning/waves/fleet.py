@@ -77,7 +77,7 @@ class Fleet:
     def age(self, minutes=11):
         """Let time pass in which nothing is observed."""
         fields = {Operation: "finished_at", Cluster: "observed_at", ClusterReading: "read_at", WaveMember: "resumed_at"}
-        for model, field in fields.items():
+        for model, field in (*fields.items(), (WaveMember, "suspended_since")):
             model.objects.update(**{field: F(field) - timedelta(minutes=minutes)})
 
     def observe(self):

@@ -16,6 +16,7 @@ from provisioning.policy.maintenance import MaintenanceState
 from provisioning.policy.waves import REHEARSAL, VOLUNTEERS, FleetState, MemberStatus
 from provisioning.services.maintenance import pending
 from provisioning.services.maintenance.due import lock_starts
+from provisioning.services.maintenance.kinds import is_serving
 from provisioning.services.maintenance.waves.members import UNOBSERVED
 from provisioning.services.maintenance.waves.planning import FleetResult, describe_waves, require_none_open
 from provisioning.services.maintenance.waves.progress import count_members, halt, waiting_of
@@ -55,7 +56,7 @@ def _pause(upgrade: FleetUpgrade, _reason: str) -> FleetResult:
 def _resume(upgrade: FleetUpgrade, _reason: str) -> FleetResult:
     failed = upgrade.members.filter(status=MemberStatus.FAILED)
     upgraded = failed.filter(maintenance__state=MaintenanceState.COMPLETED)
-    upgraded.update(status=MemberStatus.OBSERVED, detail="", resumed_at=Now())
+    upgraded.update(status=MemberStatus.OBSERVED, detail="", resumed_at=Now(), suspended_since=None, suspended_for=None)
     failed.update(status=MemberStatus.WAITING, detail="", maintenance=None, rehearsal=None)
     if upgrade.state == FleetState.STOPPED and not upgrade.is_rollback:
         Release.objects.filter(pk=upgrade.release_id).update(is_stopped=False)
@@ -79,7 +80,7 @@ def _skip_wave(upgrade: FleetUpgrade, _reason: str) -> FleetResult:
     upgrade.waits_for, upgrade.waiting_since = "", None
     if upgrade.next_wave is None:
         upgrade.state = FleetState.COMPLETED
-        return FleetResult(upgrade, ["The skipped clusters get the release when they can, without observation."])
+        return FleetResult(upgrade, ["The skipped clusters get the release when they can. Failures still stop it."])
     upgrade.wave = upgrade.next_wave
     return FleetResult(upgrade)
 
@@ -122,6 +123,8 @@ def _roll_back(upgrade: FleetUpgrade, reason: str) -> FleetResult:
     describe_waves(reverse, members, {VOLUNTEERS: "All that were upgraded"})
     reverse.save(force_insert=True)
     WaveMember.objects.bulk_create(members)
+    if down := reverse.members.exclude(is_serving()).count():
+        notes.append(f"Clusters that are downgraded only once they run and are healthy: {down}.")
     return FleetResult(reverse, [*notes, staying] if len(members) < len(upgraded) else notes)
 
 

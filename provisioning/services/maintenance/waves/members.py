@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
+from math import ceil
 from typing import Any
 
-from django.db.models import F, Q
+from django.db.models import Case, F, Q, When
 from django.db.models.fields.json import KeyTextTransform, KeyTransform
 from django.db.models.functions import Coalesce, Greatest, Now
 
@@ -16,32 +17,35 @@ from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, FleetUpgrade, WaveMember
 from provisioning.policy.maintenance import MaintenanceState
-from provisioning.policy.waves import REHEARSAL, REST, EngineSigns, MemberStatus, find_failure
+from provisioning.policy.waves import REHEARSAL, REST, EngineSigns, FleetState, MemberStatus, find_failure
 from provisioning.services.drills import REHEARSAL_FAILED
 from provisioning.services.maintenance.due import IS_IDLE
-from provisioning.services.maintenance.kinds import is_serving
+from provisioning.services.maintenance.kinds import IS_ARCHIVE_FAILING, is_serving
 
 # An idle cluster of a large region may go unobserved for hours, so those under observation are enqueued.
 OBSERVE_EVERY = timedelta(minutes=5)
-OBSERVATION_BATCH = 10
+# A pass runs every 10 s. A large wave gets a larger batch, so that its rotation takes no longer.
+OBSERVATION_BATCH, PASSES_PER_ROTATION = 10, 30
 UNOBSERVED = "Its state is not known."
 
 # A member with the annotations of `_FACTS`.
 _Row = Any
 _Verdict = tuple[str, str]
+_IS_UPGRADED = Q(maintenance__state=MaintenanceState.COMPLETED)
 _FACTS = {
     "release": F("cluster__release"),
     "lifecycle": F("cluster__lifecycle"),
     "pause_reason": F("cluster__pause_reason"),
-    "conditions": F("cluster__conditions"),
+    "conditions": Case(When(_IS_UPGRADED, "cluster__conditions")),
     "observed_at": F("cluster__observed_at"),
     "last_exit_at": KeyTextTransform("at", KeyTransform("-1", "cluster__exits")),
     "unreachable_since": F("cluster__region__unreachable_since"),
     "maintenance_since": F("cluster__region__maintenance_since"),
     "read_at": F("cluster__reading__read_at"),
-    "nodes": F("cluster__reading__nodes"),
+    "nodes": Case(When(_IS_UPGRADED, "cluster__reading__nodes")),
     "is_idle": IS_IDLE,
     "is_serving": is_serving(),
+    "is_archive_failing": IS_ARCHIVE_FAILING,
     "is_overdue": Q(cluster__due_at__lt=Now() - OBSERVE_EVERY),
     "state": F("maintenance__state"),
     "refusal": F("maintenance__refusal"),
@@ -54,22 +58,40 @@ def review_members(upgrade: FleetUpgrade, now: datetime) -> None:
     """Update the members that may have changed. In the early waves, a passed one can fail until its wave ends."""
     has_begun = Q(wave__lte=upgrade.wave) | Q(maintenance__operation__isnull=False)
     is_settled = Q(status=MemberStatus.PASSED) & (Q(wave__lt=upgrade.wave) | Q(wave__gte=REST))
+    if upgrade.state == FleetState.COMPLETED:
+        is_settled = Q(status=MemberStatus.PASSED)
+    elif upgrade.state != FleetState.ACTIVE:
+        is_settled |= Q(status=MemberStatus.WAITING, maintenance__state=MaintenanceState.WAITING)
     members = upgrade.members.filter(has_begun).exclude(status__in=(MemberStatus.FAILED, MemberStatus.EXCLUDED))
     rows: list[_Row] = list(members.exclude(is_settled).select_related("rehearsal").annotate(**_FACTS))
     changed = []
     for row in rows:
+        has_switched = _track_suspension(row, now)
         verdict = _judge_rehearsal(row) if row.wave == REHEARSAL else _judge(row, now)
-        if verdict != (row.status, row.detail):
+        if has_switched or verdict != (row.status, row.detail):
             row.status, row.detail = verdict
             row.known_failures = _count_failures(row) if row.status == MemberStatus.FAILED else row.known_failures
             changed.append(row)
-    save_members(changed, "status", "detail", "known_failures")
+    save_members(changed, "status", "detail", "known_failures", "suspended_since", "suspended_for")
     _enqueue([row for row in rows if row.status == MemberStatus.OBSERVED and row.detail != UNOBSERVED], now)
 
 
 def save_members(rows: Sequence[WaveMember], *fields: str) -> None:
     """Save these fields of many members. An upsert, because `bulk_update` takes quadratic time."""
     WaveMember.objects.bulk_create(rows, update_conflicts=True, unique_fields=["id"], update_fields=fields)
+
+
+def _track_suspension(row: _Row, now: datetime) -> bool:
+    """Add up the time in which an upgraded cluster does not run. Return whether the row has changed."""
+    is_running = row.lifecycle == Lifecycle.RUNNING
+    if row.suspended_since and is_running and row.is_idle:
+        row.suspended_for = (row.suspended_for or timedelta()) + (now - row.suspended_since)
+        row.suspended_since = None
+    elif not row.suspended_since and not is_running and row.state == MaintenanceState.COMPLETED:
+        row.suspended_since = now
+    else:
+        return False
+    return True
 
 
 def _judge_rehearsal(row: _Row) -> _Verdict:
@@ -80,6 +102,8 @@ def _judge_rehearsal(row: _Row) -> _Verdict:
         return MemberStatus.STARTED, UNOBSERVED if row.unreachable_since else ""
     if operation and operation.state == OperationState.SUCCEEDED:
         return MemberStatus.WAITING if operation.kind == OperationKind.BACK_UP else MemberStatus.PASSED, ""
+    if operation and operation.kind == OperationKind.BACK_UP:
+        return MemberStatus.EXCLUDED, "The backup for its rehearsal was not taken."
     if operation and (operation.state == OperationState.FAILED or operation.error_code == REHEARSAL_FAILED):
         return MemberStatus.FAILED, f"Its rehearsal has failed. {without_notes(row.error)}"
     return MemberStatus.EXCLUDED, "Its rehearsal was cancelled."
@@ -91,6 +115,9 @@ def _judge(row: _Row, now: datetime) -> _Verdict:
             return MemberStatus.FAILED, without_notes(row.error)
         case MaintenanceState.STARTED:
             return MemberStatus.STARTED, UNOBSERVED if row.unreachable_since else ""
+        case MaintenanceState.COMPLETED if not row.upgrade.is_open and row.release != row.target:
+            # What the next release does to it must not count against this one.
+            return MemberStatus.EXCLUDED, f"Another change has put it on {row.release}."
         case MaintenanceState.COMPLETED:
             return _judge_upgraded(row, now)
         case MaintenanceState.CANCELLED:
@@ -115,9 +142,12 @@ def _judge_waiting(row: _Row) -> _Verdict:
         "It is paused.": row.pause_reason,
         "Another operation has not finished.": not row.is_idle,
         "It is unhealthy.": not row.is_serving,
+        "Its log is not being archived.": row.is_archive_failing and not row.upgrade.is_urgent,
     }
-    detail = next((text for text, applies in obstacles.items() if applies), row.refusal or "")
-    return MemberStatus.SKIPPED if detail else MemberStatus.WAITING, detail
+    detail = next((text for text, applies in obstacles.items() if applies), "")
+    # A rollback is not complete without the clusters that the release has broken.
+    is_needed = row.upgrade.is_rollback and row.lifecycle == Lifecycle.RUNNING
+    return MemberStatus.SKIPPED if detail and not is_needed else MemberStatus.WAITING, detail or row.refusal or ""
 
 
 def _judge_upgraded(row: _Row, now: datetime) -> _Verdict:
@@ -127,7 +157,7 @@ def _judge_upgraded(row: _Row, now: datetime) -> _Verdict:
         available if should_serve else None,
         row.last_exit_at and datetime.fromisoformat(row.last_exit_at),
         has_failed_commands=_count_failures(row) not in (0, row.known_failures),
-        is_archive_failing=available is not None and available.reason == conditions.ARCHIVE_FAILING,
+        is_archive_failing=row.is_archive_failing,
     )
     if failure := find_failure(signs, since=row.since, now=now):
         return MemberStatus.FAILED, failure
@@ -140,24 +170,30 @@ def _judge_upgraded(row: _Row, now: datetime) -> _Verdict:
         return MemberStatus.OBSERVED, UNOBSERVED if is_unknown else "It is unavailable."
     # Time alone proves nothing: the cluster and its figures must have been seen after that time.
     has_figures = any(node["position"] is not None for node in row.nodes or ())
+    if should_serve and not has_figures and _is_read(row) and row.status != MemberStatus.PASSED:
+        return MemberStatus.OBSERVED, UNOBSERVED
     is_proven = should_serve and has_figures and min(row.observed_at, row.read_at) >= _end_of(row)
     return MemberStatus.PASSED if is_proven or row.status == MemberStatus.PASSED else MemberStatus.OBSERVED, ""
 
 
 def _end_of(row: _Row) -> datetime:
-    end: datetime = row.since + row.upgrade.observation_of(row.wave)
+    end: datetime = row.since + row.upgrade.observation_of(row.wave) + (row.suspended_for or timedelta())
     return end
+
+
+def _is_read(row: _Row) -> bool:
+    return bool(row.since and row.read_at and row.read_at > row.since)
 
 
 def _count_failures(row: _Row) -> int:
     """The upgrade has restarted every node, so a later reading counts only the new release's failed commands."""
-    is_current = row.since and row.read_at and row.read_at > row.since
-    return sum(node.get("failed_commands") or 0 for node in row.nodes) if is_current else 0
+    return sum(node.get("failed_commands") or 0 for node in row.nodes or ()) if _is_read(row) else 0
 
 
 def _enqueue(rows: Sequence[_Row], now: datetime) -> None:
     ended = [row for row in rows if row.observed_at < _end_of(row) <= now]
     old = sorted((row for row in rows if row.observed_at < now - OBSERVE_EVERY), key=lambda row: row.observed_at)
-    keys = [row.cluster_id for row in (*ended, *old)[:OBSERVATION_BATCH]]
+    batch = max(OBSERVATION_BATCH, ceil(len(rows) / PASSES_PER_ROTATION))
+    keys = list(dict.fromkeys(row.cluster_id for row in (*ended, *old)))[:batch]
     idle = Cluster.objects.filter(pk__in=keys, due_at__gt=Now()).select_for_update(no_key=True, skip_locked=True)
     Cluster.objects.filter(pk__in=idle).update(due_at=Now())

@@ -63,7 +63,7 @@ def start_upgrade(*, actor: Actor, release: str, reason: str, is_dry_run: bool =
 
 
 def start_for_end_of_support() -> None:
-    """Take clusters whose release's support ends soon to their channel's default. Once for each date and target."""
+    """Take clusters whose release's support ends soon to their channel's default. Each cluster is taken once."""
     if stale_database.is_stale():
         return
     ending = Cluster.objects.counted().filter(release__supported_until__lte=database_now() + SUPPORT_LEAD)
@@ -73,7 +73,7 @@ def start_for_end_of_support() -> None:
         # Another upgrade is open, or no path exists yet. At the date, these clusters become a concern.
         with suppress(Conflict, InvalidRequest), transaction.atomic():
             lock_starts()
-            if not FleetUpgrade.objects.filter(**fields).exists():
+            if not FleetUpgrade.objects.filter(**fields).exclude(state=waves.FleetState.COMPLETED).exists():
                 upgrade = FleetUpgrade(reason=f"Release {source} is supported until {day}.", **fields)
                 _start(SYSTEM, upgrade, is_dry_run=False)
 
@@ -104,6 +104,11 @@ def _start(actor: Actor, upgrade: FleetUpgrade, is_dry_run: bool) -> FleetResult
     if closure := closure_of(release):
         raise Conflict(f"{closure} Change that on the release’s page first.", field="release")
     clusters, notes = _select_clusters(release, upgrade.from_release)
+    if upgrade.support_ends:
+        taken = WaveMember.objects.filter(
+            upgrade__support_ends=upgrade.support_ends, source=upgrade.from_release, target=release.pk
+        )
+        clusters = clusters.exclude(pk__in=taken.values("cluster"))
     candidates = _load_candidates(clusters, release.pk)
     if not candidates:
         raise Conflict(" ".join([f"No cluster can be upgraded to {release}.", *notes]), field="release")

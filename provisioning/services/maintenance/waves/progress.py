@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from datetime import UTC, datetime, time, timedelta
 
-from django.db.models import Count, Q, QuerySet
+from django.db.models import Count, Exists, OuterRef, Q, QuerySet, Subquery
 
-from provisioning.models import Cluster, FleetUpgrade, PendingMaintenance, Release
+from provisioning.models import Cluster, FleetUpgrade, PendingMaintenance, Release, WaveMember
 from provisioning.policy import waves
-from provisioning.policy.maintenance import GRACE, REMINDER, MaintenanceKind
+from provisioning.policy.maintenance import GRACE, REMINDER, MaintenanceKind, MaintenanceState
 from provisioning.policy.waves import FleetState, MemberStatus, WaveStep
 from provisioning.selectors.maintenance import all_waiting
 from provisioning.services.maintenance import pending
@@ -19,22 +19,39 @@ from tenants.actor import SYSTEM
 
 # Each pass announces or dates at most this many, so that its transaction stays short.
 BATCH = 1000
+_UNSETTLED = (MemberStatus.WAITING, MemberStatus.SKIPPED, MemberStatus.STARTED, MemberStatus.OBSERVED)
 
 
 def advance(now: datetime) -> None:
-    """Review the open fleet upgrade. Only here does a wave's maintenance get dates, after that review."""
+    """Review the fleet upgrades. Only here does a wave's maintenance get dates, after that review."""
     # A cancelled operation brings its maintenance back.
     pending.cancel(all_waiting().filter(member__upgrade__state__in=(FleetState.CANCELLED, FleetState.ROLLED_BACK)))
-    upgrade = FleetUpgrade.objects.filter(state__in=waves.OPEN_FLEET_STATES).first()
-    if upgrade is None:
-        return
+    late = WaveMember.objects.filter(upgrade=OuterRef("pk"), status__in=_UNSETTLED).exclude(maintenance=None)
+    is_due = Q(state__in=waves.OPEN_FLEET_STATES) | Q(Exists(late), state=FleetState.COMPLETED)
+    for upgrade in FleetUpgrade.objects.filter(is_due).order_by("-created_at"):
+        review = _review_open if upgrade.is_open else _review_completed
+        review(upgrade, now)
+        upgrade.save()
+
+
+def _review_open(upgrade: FleetUpgrade, now: datetime) -> None:
     review_members(upgrade, now)
     counts = count_members(upgrade)
     if upgrade.state != FleetState.STOPPED and waves.must_stop(counts):
-        _stop(upgrade)
+        _stop(upgrade, FleetState.STOPPED)
     elif upgrade.state == FleetState.ACTIVE:
         _proceed(upgrade, counts, now)
-    upgrade.save()
+
+
+def _review_completed(upgrade: FleetUpgrade, now: datetime) -> None:
+    """Follow the clusters that get the release late. Their failures stop it like any other."""
+    failed = upgrade.members.filter(status=MemberStatus.FAILED)
+    known = failed.count()
+    review_members(upgrade, now)
+    if waves.must_stop(count_members(upgrade)) and failed.count() > known:
+        # Only one may be open.
+        has_successor = FleetUpgrade.objects.filter(state__in=waves.OPEN_FLEET_STATES).exists()
+        _stop(upgrade, FleetState.CANCELLED if has_successor else FleetState.STOPPED)
 
 
 def count_members(upgrade: FleetUpgrade) -> dict[int, Counter[str]]:
@@ -58,11 +75,11 @@ def halt(upgrade: FleetUpgrade, state: FleetState) -> None:
     waiting_of(upgrade).exclude(deadline=None).update(deadline=None, due_at=None, is_reminded=False)
 
 
-def _stop(upgrade: FleetUpgrade) -> None:
+def _stop(upgrade: FleetUpgrade, state: FleetState) -> None:
     first = upgrade.members.filter(status=MemberStatus.FAILED).earliest("wave", "pk")
     # It names no cluster, because this row outlives a closed organization.
     upgrade.stop_reason = f"A cluster in wave {first.wave} has stopped the upgrade. {first.detail}"
-    halt(upgrade, FleetState.STOPPED)
+    halt(upgrade, state)
     Release.objects.filter(pk=upgrade.release_id).update(is_stopped=True)
     changes = {"reason": (None, upgrade.stop_reason)}
     audit.record(SYSTEM, action="operator.fleetupgrade.stopped", target=upgrade, changes=changes)
@@ -78,6 +95,8 @@ def _proceed(upgrade: FleetUpgrade, counts: dict[int, Counter[str]], now: dateti
         step, upgrade.waits_for = WaveStep.WAIT, "Nothing starts while the state of an upgraded cluster is not known."
     elif step is WaveStep.STUCK:
         upgrade.waits_for = "Too few of this wave’s clusters can take part. Wait for them, or skip the wave."
+    elif step is WaveStep.WAIT and _awaits_only_blocked(upgrade, counts):
+        upgrade.waits_for = "The remaining clusters cannot start. Remove the cause that each shows, or skip the wave."
     elif step is WaveStep.NEXT:
         upgrade.wave = upgrade.next_wave or upgrade.wave
     upgrade.waiting_since = (upgrade.waiting_since or now) if upgrade.waits_for else None
@@ -85,6 +104,14 @@ def _proceed(upgrade: FleetUpgrade, counts: dict[int, Counter[str]], now: dateti
     if step is WaveStep.COMPLETE and not scheduled:
         upgrade.state = FleetState.COMPLETED
         audit.record(SYSTEM, action="operator.fleetupgrade.completed", target=upgrade)
+
+
+def _awaits_only_blocked(upgrade: FleetUpgrade, counts: dict[int, Counter[str]]) -> bool:
+    """Return whether the wait would end without the members that wait for something other than their time."""
+    blocked = upgrade.members.filter(status=MemberStatus.WAITING).exclude(detail="")
+    sizes = dict(blocked.values_list("wave").annotate(Count("pk")))
+    others = {wave: it - Counter({MemberStatus.WAITING.value: sizes.get(wave, 0)}) for wave, it in counts.items()}
+    return waves.next_step(upgrade.wave, others, is_rehearsed=True) is not WaveStep.WAIT
 
 
 def _announce(upgrade: FleetUpgrade, now: datetime) -> int:
@@ -107,6 +134,11 @@ def _announce(upgrade: FleetUpgrade, now: datetime) -> int:
             members[row.cluster_id].maintenance = row
     announced = [it for it in members.values() if it.maintenance_id]
     save_members(announced, "maintenance")
+    # A second attempt needs no second notice.
+    upgrades = PendingMaintenance.objects.filter(kind=MaintenanceKind.UPGRADE, created_at__gte=upgrade.created_at)
+    failed = upgrades.filter(cluster=OuterRef("cluster"), target=OuterRef("target"), state=MaintenanceState.FAILED)
+    repeated = upgrades.filter(Exists(failed), pk__in=[it.maintenance_id for it in announced])
+    repeated.update(not_before=Subquery(failed.order_by("created_at").values("not_before")[:1]))
     return len(announced)
 
 
