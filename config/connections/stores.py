@@ -60,7 +60,7 @@ def _read_store(entry: object, place: str, types: dict[str, type]) -> dict[str, 
             _refuse(f"{place}.{name}", f"is unknown. Known: {', '.join(types)}")
         if not isinstance(value, types[name]):
             _refuse(f"{place}.{name}", f"must be {_EXPECTED[types[name]]}")
-        if name.endswith("endpoint"):
+        if isinstance(value, str) and name.endswith("endpoint"):
             if not is_web_address(value):
                 _refuse(f"{place}.{name}", "must be an address such as https://s3.example")
             store[name] = value.rstrip("/")

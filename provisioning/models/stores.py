@@ -35,8 +35,11 @@ class StoredFolder(models.Model):
     # When it last had all that its source had. A home's engine also writes to it by then.
     complete_at = models.DateTimeField(null=True)
     # A second site has the erasures, backups and newest restore point from before this time.
+    # A new home had all of its source's objects then.
     current_at = models.DateTimeField(null=True)
     last_point = models.TextField(default="")
+    # The sealed erasures that were last copied: their tag in a second site's source, or their digest in a new home.
+    last_erasures = models.TextField(default="", db_default="")
     # Short work: a second site's latest objects, or a home's key.
     poll_at = models.DateTimeField(null=True)
     poll_error = models.TextField(default="")

@@ -185,6 +185,10 @@ def record_result(inputs: CleanupInput, result: CleanupResult) -> None:
     # The first store may have lost what the second site still has.
     if any(inputs.rules.keeps_point(point) for other in others if (point := parse_point(other.last_point))):
         plan = replace(plan, has_points=True)
+    # A wrong setting may have made an empty store the region's.
+    is_retained = row.deleted_at and inputs.rules.points_from and row.deleted_at >= inputs.rules.points_from
+    if is_retained and not (plan.has_points or inputs.is_purged) and store_folders.has_former_folder(row):
+        plan = replace(plan, has_points=True)
     has_archive = bool(row.archive_days)
     if inputs.is_final and has_archive and not plan.has_points:
         has_archive = False

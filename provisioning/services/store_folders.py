@@ -120,7 +120,7 @@ def _assign(duty: _Duty) -> int:
         rows,
         update_conflicts=True,
         unique_fields=["cluster", "location"],
-        update_fields=[*_RESET, "error", "poll_error"],
+        update_fields=[*_RESET, "last_erasures", "error", "poll_error"],
     )
     return len(rows)
 
@@ -139,6 +139,12 @@ def record_cleanup(row: Cluster) -> list[StoredFolder]:
     others = StoredFolder.objects.filter(cluster=row, location__in=locations)
     others.filter(Q(due_at=None) | Q(due_at__gt=Now()) | Q(claimed_until__gt=Now())).update(due_at=Now())
     return list(others)
+
+
+def has_former_folder(row: Cluster) -> bool:
+    """Return whether the cluster has a folder from earlier settings, even in a store that they no longer name."""
+    home = executor.store_of(row.region_id)
+    return row.folders.exclude(role=FolderRole.SECOND_SITE).exclude(location=home.location if home else "").exists()
 
 
 def unclaimed() -> QuerySet[StoredFolder]:

@@ -47,11 +47,11 @@ def _share_with_previous_store(origin: Cluster, store: BackupStore, backup: Back
     """While a region changes its store, a backup may be in either, and the engine may read either."""
     previous = executor.previous_store_of(origin.region_id)
     filling = StoredFolder.objects.filter(cluster=origin, role=FolderRole.HOME, complete_at=None)
-    if previous is None or not filling.filter(location=store.location).exists():
+    if previous is None or not (folder := filling.filter(location=store.location).first()):
         return
     old, new = _open(previous), _open(store)
     forth, back = FolderCopy(old, new, origin.pk, COPY_SECONDS), FolderCopy(new, old, origin.pk, COPY_SECONDS)
-    forth.copy_later_erasures()
+    filling.filter(pk=folder.pk).update(last_erasures=forth.copy_later_erasures(folder.last_erasures))
     (forth if any(old.keys(f"{origin.pk}/1/{backup.number}/manifest.json")) else back).copy_backup(backup.number)
 
 

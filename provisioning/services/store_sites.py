@@ -28,9 +28,10 @@ THREADS = 4
 COPY_SECONDS = 2.0
 CLAIM_TTL = timedelta(minutes=1)
 INTERVAL = timedelta(seconds=ARCHIVE_INTERVAL_SECONDS)
-# Engines write their restore points just after each full interval. An idle one mostly writes none.
-LOOK_SECONDS = (3, 8, 15, 30)
-IDLE_LOOK_SECONDS = (5, 30)
+# Since the last restore point. A busy engine stores the next after 45 to 51 s. The first look is for erasures.
+LOOK_SECONDS = (25, 46, 49, 52, 55, 60)
+# An idle engine's next point may come at any time.
+IDLE_INTERVAL = timedelta(seconds=15)
 RETRY_AFTER = timedelta(seconds=20)
 
 
@@ -75,7 +76,7 @@ def _update_batch(slug: str) -> int:
 
     with ThreadPoolExecutor(THREADS) as pool:
         list(pool.map(update, folders))
-    store_folders.release(folders, "poll_at", "poll_error", "current_at", "last_point")
+    store_folders.release(folders, "poll_at", "poll_error", "current_at", "last_point", "last_erasures")
     if len(errors) >= THREADS:  # a store that hangs must not hold up other regions
         due.update(poll_at=Now() + RETRY_AFTER, poll_error=errors[0])
     return len(folders)
@@ -88,7 +89,7 @@ def _update_folder(
     folder.poll_at = now
     with suppress(CopyUnfinished):
         if row.archive_days or backed_up_at:
-            copy.copy_erasures()
+            folder.last_erasures = copy.copy_changed_erasures(folder.last_erasures)
         if row.archive_days:
             folder.last_point = copy.copy_points_after(folder.last_point)
         # A backup's row becomes visible a moment after its time.
@@ -103,7 +104,6 @@ def _next_look(folder: StoredFolder, now: datetime) -> datetime:
         return now + timedelta(hours=1)
     if not row.archive_days or row.lifecycle != Lifecycle.RUNNING:
         return now + INTERVAL / 2
-    start = now - (now - EPOCH) % INTERVAL
-    offsets = LOOK_SECONDS if point is None or point.taken_at >= start - INTERVAL else IDLE_LOOK_SECONDS
-    starts = [start + INTERVAL] if point and point.taken_at >= start else [start, start + INTERVAL]
-    return min(at for begin in starts for seconds in offsets if (at := begin + timedelta(seconds=seconds)) > now)
+    looks = [point.taken_at + timedelta(seconds=seconds) for seconds in LOOK_SECONDS] if point else []
+    # The engine's clock may be ahead.
+    return min(next((at for at in looks if at > now), now + IDLE_INTERVAL), now + INTERVAL / 2)

@@ -5,10 +5,11 @@ Nothing is deleted because another store lacks it. Only the database says what h
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from itertools import islice
 from uuid import uuid4
 
+from django.conf import settings
 from django.db import transaction
 from django.db.models import F, Q, QuerySet
 from django.db.models.functions import Now
@@ -16,13 +17,13 @@ from django.db.models.functions import Now
 from common.errors import Permanent
 from provisioning import executor
 from provisioning.backends.engine.cleanup import MAX_EXPIRED, StoreFolder
-from provisioning.backends.engine.copying import CopyUnfinished, FolderCopy
-from provisioning.backends.engine.manifests import parse_point
+from provisioning.backends.engine.copying import ERASURES, MANIFEST, CopyUnfinished, FolderCopy, read_manifest
+from provisioning.backends.engine.manifests import MAX_NUMBER, parse_point, parse_segment
 from provisioning.backends.engine.store import BackupStore, StoreClient, require_store
 from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, Region
 from provisioning.models.stores import FolderRole, StoredFolder
 from provisioning.services import clusters, orphans, stale_database, store_cleanup, store_folders
 from tenants.actor import Actor, PrincipalKind
@@ -35,10 +36,13 @@ CLAIM_TTL = timedelta(minutes=3)
 CHECK_INTERVAL = timedelta(days=1)
 SOON = timedelta(seconds=10)
 RETRY_AFTER = timedelta(minutes=1)
+REFUSED_RETRY_AFTER = timedelta(minutes=10)
 PARALLEL_RESTARTS = 5
 RESTART_INTERVAL = timedelta(minutes=30)
 # Operations and the audit trail name this as the actor, and so say why.
 ACTOR_LABEL = "Flowplane (new backup store)"
+_IS_OURS = Q(kind=OperationKind.RESTART, actor_label=ACTOR_LABEL)
+_IS_OPEN = Q(state__in=OPEN_STATES)
 
 
 def _due() -> QuerySet[StoredFolder]:
@@ -66,13 +70,16 @@ def work_due() -> None:
                 delay = work[FolderRole(folder.role)](folder, executor.all_stores()[folder.location])
             except CopyUnfinished:
                 delay = timedelta(seconds=1)
-        if folder.error:
+            except Permanent:  # the store answers, so its other folders go on
+                delay = REFUSED_RETRY_AFTER
+                raise
+        if folder.error and delay != REFUSED_RETRY_AFTER:
             failed.add(folder.location)
         with transaction.atomic():
             # Work that was requested meanwhile stays due.
             unchanged = StoredFolder.objects.filter(pk=folder.pk, due_at=folder.due_at)
             unchanged.update(due_at=None if delay is None else Now() + delay)
-            store_folders.release(claimed, "error", "complete_at")
+            store_folders.release(claimed, "error", "complete_at", "current_at", "last_erasures")
 
 
 def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
@@ -84,16 +91,20 @@ def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
     is_unknown = has_engine and row.region.unreachable_since is not None
     if is_outdated := has_engine and not is_unknown and access.uses_other_store(row.pk):
         folder.complete_at = None
+        if _only_waits_for_restart(folder):
+            access.require_usable(row.release_id)
+            return RETRY_AFTER
     elif folder.complete_at and not is_unknown:
         return None
-    target = StoreClient(store)
+    target, began_at = StoreClient(store), database_now()
     target.ensure_bucket()
     has_copied = False
     if previous and not StoreFolder(source := StoreClient(previous), row.pk).is_empty():
         store_folders.record_surplus(row, previous)
         copy, has_copied = FolderCopy(source, target, row.pk, COPY_SECONDS), True
-        copy.copy_later_erasures()
+        folder.last_erasures = copy.copy_later_erasures(folder.last_erasures)
         copy.copy_data()
+    folder.current_at = began_at
     if is_outdated:
         access.require_usable(row.release_id)
     if is_outdated or is_unknown:
@@ -107,17 +118,24 @@ def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
     return store_folders.SURPLUS_GRACE / 2
 
 
+def _only_waits_for_restart(folder: StoredFolder) -> bool:
+    """Return whether another listing of both stores can wait. An operation may write a backup, or need one."""
+    row, copied_at = folder.cluster, folder.current_at
+    if copied_at is None or copied_at + RESTART_INTERVAL <= database_now() or _has_restart_place(row):
+        return False
+    return not row.operations.filter(_IS_OPEN | Q(finished_at__gte=copied_at)).exists()
+
+
+def _has_restart_place(row: Cluster) -> bool:
+    return Operation.objects.filter(_IS_OURS, _IS_OPEN, cluster__region=row.region_id).count() < PARALLEL_RESTARTS
+
+
 @transaction.atomic
 def _request_restart(row: Cluster) -> bool:
     """Restart a cluster that is not changing. Another operation would be superseded."""
     row = Cluster.objects.select_for_update(no_key=True).get(pk=row.pk)
-    is_ours = Q(kind=OperationKind.RESTART, actor_label=ACTOR_LABEL)
-    is_open, is_recent = Q(state__in=OPEN_STATES), Q(created_at__gt=Now() - RESTART_INTERVAL)
-    if (
-        row.lifecycle != Lifecycle.RUNNING
-        or row.operations.filter(is_open | (is_ours & is_recent)).exists()
-        or Operation.objects.filter(is_ours, is_open, cluster__region=row.region_id).count() >= PARALLEL_RESTARTS
-    ):
+    blocking = row.operations.filter(_IS_OPEN | Q(_IS_OURS, created_at__gt=Now() - RESTART_INTERVAL))
+    if row.lifecycle != Lifecycle.RUNNING or blocking.exists() or not _has_restart_place(row):
         return False
     permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
     actor = Actor(PrincipalKind.SYSTEM, "", ACTOR_LABEL, row.organization_id, permissions)
@@ -135,7 +153,8 @@ def _check_site(folder: StoredFolder, store: BackupStore) -> timedelta:
         target.ensure_bucket()
         copy.copy_erasures()
         copy.copy_data()
-        folder.complete_at = now
+        if not copy.conflicts:  # otherwise the next try compares again, so that the error stays
+            folder.complete_at = now
     inputs, objects = store_cleanup.load_input(row), StoreFolder(target, row.pk)
     # Their segments arrive first, and would look unused.
     copy.copy_backups()
@@ -146,7 +165,14 @@ def _check_site(folder: StoredFolder, store: BackupStore) -> timedelta:
     objects.abort_uploads(before=now - CHECK_INTERVAL)
     if plan.error_message:
         raise Permanent(plan.error_message)
-    return SOON if plan.has_more else folder.complete_at + CHECK_INTERVAL - now
+    if plan.has_more:
+        return SOON
+    if copy.conflicts or folder.complete_at is None:
+        raise Permanent(
+            "Objects differ from those in the region’s store, so they were not replaced. Compare the sizes in the "
+            "cluster’s two folders, and copy the intact objects over the damaged ones."
+        )
+    return folder.complete_at + CHECK_INTERVAL - now
 
 
 def _delete_surplus(folder: StoredFolder, store: BackupStore) -> timedelta | None:
@@ -165,7 +191,8 @@ def _delete_surplus(folder: StoredFolder, store: BackupStore) -> timedelta | Non
     versions = (it for it in bucket.versions(f"{row.pk}/") if row.deleted_at or it.key != owner)
     if batch := list(islice(versions, MAX_EXPIRED)):
         if is_kept:
-            _require_copied(row, bucket, StoreClient(home))
+            _require_known_regions()
+            _require_copied(row, bucket, StoreClient(home), _find_cut(row, store))
         StoreFolder(bucket, row.pk).delete(batch)
         return timedelta()
     bucket.abort_uploads(f"{row.pk}/")
@@ -177,7 +204,24 @@ def _delete_surplus(folder: StoredFolder, store: BackupStore) -> timedelta | Non
     return None
 
 
-def _require_copied(row: Cluster, surplus: StoreClient, home: StoreClient) -> None:
+def _require_known_regions() -> None:
+    """A misspelt slug makes a region's real stores look like a surplus."""
+    if unknown := {*settings.REGION_STORES, *settings.SECOND_SITES} - set(Region.objects.values_list("pk", flat=True)):
+        raise Permanent(f"FLOWPLANE_REGION_STORES names the unknown region {min(unknown)}, so nothing is deleted.")
+
+
+def _find_cut(row: Cluster, store: BackupStore) -> datetime | None:
+    """Return the recovered time, if the cluster last left this store by way of the second site.
+
+    Later points in it belong to the abandoned engine.
+    """
+    for move in row.moves.exclude(switched_at=None).select_related("backup").order_by("-number"):
+        if (old := executor.store_of(move.old_region_id)) and old.location == store.location:
+            return move.backup.taken_at if move.reads_second_site and move.backup else None
+    return None
+
+
+def _require_copied(row: Cluster, surplus: StoreClient, home: StoreClient, cut: datetime | None) -> None:
     """Refuse to delete what may be the only copy."""
     marks = f"probes/{uuid4().hex}/"
     surplus.write(f"{marks}object", b"probe")
@@ -187,15 +231,34 @@ def _require_copied(row: Cluster, surplus: StoreClient, home: StoreClient) -> No
         surplus.delete(list(surplus.versions(marks)))
     if is_same:
         raise Permanent("This is the region’s bucket under another address, so nothing is deleted. Use one address.")
-    rules = store_cleanup.load_input(row).rules
-    numbers = row.backups.filter(state=BackupState.COMPLETED).values_list("number", flat=True)
-    kept = tuple(f"{row.pk}/1/{number}/" for number in numbers)
-    # After a recovery from the second site, later points in the first store belong to the abandoned engine.
-    cuts = row.moves.filter(reads_second_site=True).exclude(switched_at=None).select_related("backup")
-    cut = max((it.backup.taken_at for it in cuts if it.backup and it.number == row.placement), default=rules.now)
-    for path in ("1/", *(f"points/{day}/" for day in surplus.folders(f"{row.pk}/points/"))):
-        for key in set(surplus.keys(f"{row.pk}/{path}")) - set(home.keys(f"{row.pk}/{path}")):
-            if key.startswith(kept) or (
-                (point := parse_point(key)) and rules.keeps_point(point) and point.taken_at <= cut
-            ):
-                raise Permanent("The region’s store lacks backups or restore points that this one has, so they stay.")
+    numbers = list(row.backups.filter(state=BackupState.COMPLETED).values_list("number", flat=True))
+    if cut:  # the second site may have lacked the latest backups
+        copy = FolderCopy(surplus, home, row.pk, COPY_SECONDS)
+        lacking = set(surplus.keys(f"{row.pk}/1/")) - set(home.keys(f"{row.pk}/1/"))
+        for number in (it for it in numbers if f"{row.pk}/1/{it}{MANIFEST}" in lacking):
+            copy.copy_backup(number)
+            orphans.request_cleanup(row.pk)
+    sizes, present = (dict(bucket.sizes(f"{row.pk}/")) for bucket in (surplus, home))
+    needed, erasures = _select_needed(row, surplus, sorted(sizes), numbers, cut), f"{row.pk}/{ERASURES}"
+    if any(present.get(key, -1) < sizes[key] for key in needed):
+        raise Permanent("The region’s store lacks backups or restore points that this one has, so they stay.")
+    # An abandoned engine's erasures may be from after the cut.
+    if needed and not cut and sizes.get(erasures) and not present.get(erasures):
+        raise Permanent("The region’s store lacks the erasures that this one has, so they stay.")
+
+
+def _select_needed(
+    row: Cluster, bucket: StoreClient, keys: list[str], numbers: list[int], cut: datetime | None
+) -> list[str]:
+    """Return those of the sorted keys that these backups and the kept restore points consist of."""
+    rules, folders = store_cleanup.load_input(row).rules, tuple(f"{row.pk}/1/{number}/" for number in numbers)
+    backups = [key for key in keys if key.startswith(folders)]
+    points = [it for it in map(parse_point, keys) if it and rules.keeps_point(it) and it.taken_at <= (cut or rules.now)]
+    counts: dict[str, int] = {}
+    for chain, newest in {it.chain: it.key for it in points}.items():
+        counts[chain] = manifest.segments if (manifest := read_manifest(bucket, newest)) else MAX_NUMBER
+    for key in backups:
+        if key.endswith(MANIFEST) and (manifest := read_manifest(bucket, key)):
+            counts[manifest.chain] = max(manifest.segments, counts.get(manifest.chain, 0))
+    segments = [key for key in keys if (found := parse_segment(key)) and found[1] < counts.get(found[0], 0)]
+    return [*backups, *(it.key for it in points), *segments]

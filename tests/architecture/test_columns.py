@@ -201,6 +201,7 @@ REASONS = {
     "provisioning.StoredFolder.role": "one of the roles",
     "provisioning.StoredFolder.region_slug": "a region's slug",
     "provisioning.StoredFolder.last_point": "a key of a fixed form: the cluster's id, times and a random number",
+    "provisioning.StoredFolder.last_erasures": "the checksum, size and time of an encrypted object",
     "provisioning.StoredFolder.error": "Flowplane's own message",
     "provisioning.StoredFolder.poll_error": "Flowplane's own message",
     "provisioning.Cluster.stage": "one of the stages",

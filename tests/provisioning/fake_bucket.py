@@ -48,6 +48,10 @@ class FakeBucket:
         rests = (key.removeprefix(prefix) for key in self.objects if key.startswith(prefix))
         return sorted({rest.partition("/")[0] for rest in rests if "/" in rest})
 
+    def find_tag(self, key: str) -> str:
+        self._request()
+        return str(hash(self.objects[key])) if key in self.objects else ""
+
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         self._request()
         return self.objects[key][offset : offset + max_bytes] if key in self.objects else None

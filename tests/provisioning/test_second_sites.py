@@ -9,7 +9,7 @@ from django.db.models import F
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
-from common.errors import Temporary
+from common.errors import Permanent, Temporary
 from provisioning import executor, services
 from provisioning.models import Cluster, Region, StoredFolder
 from provisioning.monitoring import stores
@@ -171,3 +171,64 @@ def test_statements_do_not_grow_with_a_batch(acorn, buckets):
             store_sites.update_due()
         counts.append(len(statements))
     assert (counts[0], buckets["site"].requests) == (counts[1], 0)
+
+
+def test_a_misspelt_slug_deletes_no_retained_archive(alice, region, buckets, settings):
+    settings.SECOND_SITES, settings.REGION_STORES, region.store = {}, {"pretend": named("own")}, buckets["own"]
+    row = create_healthy(alice, cluster_request(stage="prod"))
+    region.add_point(row.pk, ago(hours=2))
+    run_clock(1)
+    delete(alice, row, purge=False)
+    settings.REGION_STORES, region.store = {"pretned": named("own")}, buckets["first"]
+    run_clock()
+    assert len(buckets["own"].objects) == 2
+    assert "unknown region pretned" in stores.select_failing(Cluster.objects.all()).get().store_problem
+
+
+def test_damage_in_the_first_store_neither_replaces_nor_deletes_the_copy(cluster, region, buckets):
+    intact = dict(region.store.objects)
+    region.store.objects = dict.fromkeys(intact, b"")
+    StoredFolder.objects.filter(role="second_site").update(complete_at=ago(days=2), due_at=Now(), last_point="")
+    run_clock(2)
+    assert "not replaced" in stores.select_failing(Cluster.objects.all()).get().store_problem
+    Cluster.objects.update(required_labels=["country=fr"])
+    store_folders.plan_folders()
+    for key in intact:
+        region.store.objects = intact | {key: b""}
+        StoredFolder.objects.filter(role="surplus").update(since=ago(days=1), due_at=Now())
+        store_upkeep.work_due()
+        assert buckets["site"].objects == intact
+        assert "so they stay" in StoredFolder.objects.get(role="surplus").error
+
+
+def test_a_cluster_that_waits_for_its_restart_is_not_listed_again(cluster, region, buckets, settings, monkeypatch):
+    settings.REGION_STORES, settings.SECOND_SITES = {"pretend": named("own")}, {}
+    monkeypatch.setattr(type(region.store_access), "uses_other_store", lambda *_: True)
+    monkeypatch.setattr(type(region.store_access), "require_usable", lambda *_: None)
+    for places, is_listed in ((0, True), (0, False), (1, True)):
+        monkeypatch.setattr(store_upkeep, "PARALLEL_RESTARTS", places)
+        buckets["own"].requests = 0
+        StoredFolder.objects.update(due_at=Now())
+        run_clock(1, minutes=0)
+        assert bool(buckets["own"].requests) == is_listed
+    assert cluster.operations.filter(kind="restart").exists()
+
+
+def test_a_refused_folder_does_not_hold_up_its_store(acorn, buckets):
+    def refuse():
+        raise Permanent("Locked.")
+
+    make_clusters(acorn, 2)
+    buckets["site"].on_request = refuse
+    store_folders.plan_folders()
+    store_upkeep.work_due()
+    assert StoredFolder.objects.filter(error="Locked.").count() == 2
+
+
+def test_the_looks_follow_the_last_point(cluster, region, monkeypatch):
+    region.add_point(cluster.pk, at := ago(minutes=5))
+    for age, expected in ((2, 25), (47, 49), (50, 52), (100, 115)):
+        monkeypatch.setattr(store_sites, "database_now", lambda age=age: at + timedelta(seconds=age))
+        StoredFolder.objects.update(poll_at=Now())
+        store_sites._update_batch("pretend")
+        assert StoredFolder.objects.get(role="second_site").poll_at == at + timedelta(seconds=expected)

@@ -42,6 +42,9 @@ class Bucket(Protocol):
         `with_versions` includes the folders that hold only old versions and delete markers.
         """
 
+    def find_tag(self, key: str) -> str:
+        """Return a text that changes when an object does, or "" if there is no such object. One small request."""
+
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         """Return at most `max_bytes` of an object from `offset` on, or None if there is no such object."""
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from hashlib import sha256
 from itertools import islice
 from uuid import UUID
 
@@ -76,22 +77,39 @@ class FolderCopy:
         self._source, self._target, self._prefix = source, target, f"{cluster_id}/"
         self._seconds, self._into = seconds, into
         self._deadline: float | None = None
+        # The keys that were not copied, because the target may have the only intact object.
+        self.conflicts: set[str] = set()
 
-    def copy_erasures(self) -> None:
-        """Copy the only object that an engine overwrites."""
+    def copy_erasures(self) -> str:
+        """Copy the only object that an engine overwrites, unless it was cut short. Return the copy's digest, or ""."""
         key = self._prefix + ERASURES
-        content = self._source.read(key, max_bytes=MAX_ERASURES_BYTES)
-        if content is not None and content != self._target.read(self._into + key, max_bytes=MAX_ERASURES_BYTES):
+        if (content := self._source.read(key, max_bytes=MAX_ERASURES_BYTES)) is None:
+            return ""
+        if content != (present := self._target.read(self._into + key, max_bytes=MAX_ERASURES_BYTES)):
+            if present and present.startswith(content):
+                self.conflicts.add(key)
+                return ""
             self._target.write(self._into + key, content)
+        return sha256(content).hexdigest()
 
-    def copy_later_erasures(self) -> None:
-        """Copy the erasures unless the target's are later, because the engine may already write there."""
+    def copy_changed_erasures(self, last_tag: str) -> str:
+        """Copy the erasures unless the source's still have this tag. Return their tag."""
+        if (tag := self._source.find_tag(self._prefix + ERASURES)) != last_tag:
+            self.copy_erasures()
+        return tag
+
+    def copy_later_erasures(self, last_digest: str = "") -> str:
+        """Copy the erasures unless an engine has written later ones to the target. Return the last copy's digest."""
         source, target = (
             max((it.modified_at or EPOCH for it in bucket.versions(f"{self._prefix}erasures/")), default=EPOCH)
             for bucket in (self._source, self._target)
         )
-        if source >= target:
-            self.copy_erasures()
+        is_due = source >= target
+        if last_digest and not is_due:
+            # The time of a copy says nothing about the age of its content.
+            present = self._target.read(self._into + self._prefix + ERASURES, max_bytes=MAX_ERASURES_BYTES)
+            is_due = sha256(present or b"").hexdigest() == last_digest
+        return (self.copy_erasures() or last_digest) if is_due else last_digest
 
     def copy_points_after(self, last: str) -> str:
         """Copy the restore points after the one with this key, and return the newest key.
@@ -107,12 +125,12 @@ class FolderCopy:
         sizes = {key: size for key, size in found if (point := parse_point(key)) and point.taken_at <= latest}
         if not sizes:
             return last
-        known = _read_manifest(self._target, last) if last else None
+        known = read_manifest(self._target, last) if last else None
         sizes = sizes if known else dict([max(sizes.items())])
         for chain in {point.chain for key in sizes if (point := parse_point(key))}:
             first = known.segments - 1 if known and known.chain == chain else 0
             self._copy(self._find_missing(f"archive/{chain}/", after=f"{first:06}"))
-        for key in sorted(sizes):
+        for key in sorted(sizes if known else self._select_missing(sizes, folder, start.removeprefix(folder))):
             self._copy_object(key, sizes[key])
         return max(sizes)
 
@@ -147,7 +165,7 @@ class FolderCopy:
         """Copy all backups. A damaged one is copied as it is, so that it does not hold up the others."""
         missing = self._find_missing(f"{partition}/")
         for folder in sorted({key.rpartition("/")[0] for key in missing}, reverse=True):
-            if folder + MANIFEST in missing and (manifest := _read_manifest(self._source, folder + MANIFEST)):
+            if folder + MANIFEST in missing and (manifest := read_manifest(self._source, folder + MANIFEST)):
                 self._copy_segments(manifest)
             self._copy_manifests_last({key: size for key, size in missing.items() if key.rpartition("/")[0] == folder})
 
@@ -156,7 +174,7 @@ class FolderCopy:
         folder = f"{self._prefix}archive/{manifest.chain}/"
         sizes = dict(self._source.sizes(folder))
         numbers = {key: found[1] for key in sizes if (found := parse_segment(key)) and found[1] < manifest.segments}
-        self._copy(dict({(key, sizes[key]) for key in numbers} - self._list_target(folder)))
+        self._copy(self._select_missing({key: sizes[key] for key in numbers}, folder))
         return len(set(numbers.values())) == manifest.segments
 
     def _copy_chains(self, chains: Iterable[str]) -> None:
@@ -168,14 +186,28 @@ class FolderCopy:
             self._copy({key: size for key, size in sizes.items() if key.endswith(MANIFEST) == is_manifest})
 
     def _find_missing(self, path: str, *, after: str = "") -> dict[str, int]:
-        """An object of another size counts as missing: some stores keep the start of a broken upload."""
         folder = self._prefix + path
-        found = set(self._source.sizes(folder, after=after and folder + after))
-        return dict(found - self._list_target(folder, after)) if found else {}
+        return self._select_missing(dict(self._source.sizes(folder, after=after and folder + after)), folder, after)
 
-    def _list_target(self, folder: str, after: str = "") -> set[tuple[str, int]]:
-        found = self._target.sizes(self._into + folder, after=after and self._into + folder + after)
-        return {(key.removeprefix(self._into), size) for key, size in found}
+    def _select_missing(self, sizes: Mapping[str, int], folder: str, after: str = "") -> dict[str, int]:
+        found = self._target.sizes(self._into + folder, after=after and self._into + folder + after) if sizes else ()
+        present = {key.removeprefix(self._into): size for key, size in found}
+        differing = {key: size for key, size in sizes.items() if present.get(key) != size}
+        self.conflicts.update(
+            key for key, size in differing.items() if key in present and not self._may_replace(key, size, present[key])
+        )
+        return {key: size for key, size in differing.items() if key not in self.conflicts}
+
+    def _may_replace(self, key: str, size: int, present_size: int) -> bool:
+        """A backup that is tried again gets another manifest, and some stores keep the start of a broken upload."""
+        if key.endswith(MANIFEST) and read_manifest(self._source, key):
+            return True
+        return present_size < size and all(
+            (self._source.read(key, max_bytes=PART_BYTES, offset=offset) or b"").startswith(
+                self._target.read(self._into + key, max_bytes=PART_BYTES, offset=offset) or b""
+            )
+            for offset in range(0, present_size, PART_BYTES)
+        )
 
     def _copy(self, sizes: Mapping[str, int]) -> None:
         keys = sorted(sizes)
@@ -202,7 +234,8 @@ class FolderCopy:
         return self._deadline is not None and time.monotonic() >= self._deadline
 
 
-def _read_manifest(bucket: Bucket, key: str) -> Manifest | None:
+def read_manifest(bucket: Bucket, key: str) -> Manifest | None:
+    """Return the manifest of a backup or point, or None if it is missing, damaged or refers to no chain."""
     with suppress(DamagedManifest):
         return parse_manifest(bucket.read(key, max_bytes=MAX_MANIFEST_BYTES + 1) or b"", of="a backup")
     return None

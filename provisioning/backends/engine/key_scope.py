@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 LIFETIME_HOURS = (7 * 24, 12, 1)
 PROBE_SECONDS = 3600.0
 RETRY_SECONDS = 10.0
+# Says that the store has enforced scoped keys. Every process can read it there, and no scoped key can reach it.
+SCOPED_MARK = "scoped-keys"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,13 +102,25 @@ def _policy_of(store: BackupStore, folder: str) -> str:
 
 
 def _probe(store: BackupStore) -> KeyScope:
-    from provisioning.backends.engine.identity import KeyRefused
-
     if store.is_amazon and store.access_key and not store.role_arn:
         return KeyScope(reason="Amazon S3 issues scoped keys only for a role, and the store’s settings name none.")
-    client, folder, reason = StoreClient(store, RECONCILE_TIMEOUT), f"probes/{uuid4().hex}", ""
+    client = StoreClient(store, RECONCILE_TIMEOUT)
     # This also shows that a refusal below is not due to a wrong key.
     client.ensure_bucket()
+    scope, has_scoped = _try_keys(store, client), client.read(SCOPED_MARK, max_bytes=1) is not None
+    if has_scoped and not scope.hours:
+        raise Temporary(
+            f"The store no longer gives engines scoped keys. {scope.reason} An operator must check the store."
+        )
+    if scope.hours and not has_scoped:
+        client.write(SCOPED_MARK, b"While this object exists, engines that can use a scoped key get no other.\n")
+    return scope
+
+
+def _try_keys(store: BackupStore, client: StoreClient) -> KeyScope:
+    from provisioning.backends.engine.identity import KeyRefused
+
+    folder, reason = f"probes/{uuid4().hex}", ""
     for hours in LIFETIME_HOURS:
         try:
             scoped, _ = issue_key(store, f"{folder}/own", hours)
@@ -114,7 +128,7 @@ def _probe(store: BackupStore) -> KeyScope:
             reason = error.message
             continue
         try:
-            flaw = _find_flaw(client, StoreClient(scoped, RECONCILE_TIMEOUT), folder)
+            flaw = _find_flaw(client, scoped, folder)
         finally:
             with suppress(Temporary, Permanent):  # Object Lock may keep these few bytes
                 client.delete(list(client.versions(f"{folder}/")))
@@ -122,17 +136,21 @@ def _probe(store: BackupStore) -> KeyScope:
     return KeyScope(reason=reason)
 
 
-def _find_flaw(client: StoreClient, scoped: StoreClient, folder: str) -> str:
+def _find_flaw(client: StoreClient, scoped: BackupStore, folder: str) -> str:
+    def connect() -> StoreClient:
+        """MinIO may drop a connection after a refusal, so each attempt has its own."""
+        return StoreClient(scoped, RECONCILE_TIMEOUT)
+
     own, other = f"{folder}/own/object", f"{folder}/other/object"
     client.write(other, b"probe")
     attempts: list[tuple[str, bool, Callable[[], object]]] = [
-        ("could not write to its folder", True, lambda: scoped.write(own, b"probe")),
-        ("could not read its folder", True, lambda: scoped.read(own, max_bytes=8)),
-        ("could not list its folder", True, lambda: scoped.folders(f"{folder}/own/")),
-        ("could read another folder", False, lambda: scoped.read(other, max_bytes=8)),
-        ("could list other folders", False, lambda: scoped.folders(f"{folder}/")),
-        ("could write to another folder", False, lambda: scoped.write(other, b"probe")),
-        ("could delete", False, lambda: scoped.delete_as_given([Version(own)])),
+        ("could not write to its folder", True, lambda: connect().write(own, b"probe")),
+        ("could not read its folder", True, lambda: connect().read(own, max_bytes=8)),
+        ("could not list its folder", True, lambda: connect().folders(f"{folder}/own/")),
+        ("could read another folder", False, lambda: connect().read(other, max_bytes=8)),
+        ("could list other folders", False, lambda: connect().folders(f"{folder}/")),
+        ("could write to another folder", False, lambda: connect().write(other, b"probe")),
+        ("could delete", False, lambda: connect().delete_as_given([Version(own)])),
     ]
     return next((flaw for flaw, expected, attempt in attempts if _is_allowed(attempt) != expected), "")
 

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from provisioning.backends.engine.bucket import PART_BYTES
-from provisioning.backends.engine.copying import copy_backup, copy_cluster
+from provisioning.backends.engine.copying import FolderCopy, copy_backup, copy_cluster
 from provisioning.backends.engine.manifests import DamagedManifest, parse_manifest
 from provisioning.backends.engine.store import StoreClient
 from provisioning.domain.spec import BackupRef
@@ -54,3 +54,32 @@ def test_a_large_segment_is_continued_in_a_real_store(backup_store):
     assert [copy_cluster(source, real, ID, seconds=0) for _ in range(3)] == [False, False, True]
     assert copy_cluster(real, back, ID, seconds=60)
     assert back.objects == source.objects
+
+
+@pytest.mark.parametrize(("present", "expected"), [(b"lo", b"log"), (b"xy", b"xy"), (b"logs", b"logs")])
+def test_only_the_start_of_an_upload_is_replaced(source, present, expected):
+    target = FakeBucket({(key := segment_key(ID, chain_of(SINCE), 0)): present})
+    assert copy_cluster(source, target, ID, seconds=60)
+    assert target.objects[key] == expected
+
+
+def test_erasures_replace_a_later_copy_but_not_an_engines_later_ones(source):
+    copy, key = FolderCopy(source, target := FakeBucket(), ID, 60), f"{ID}/erasures/sealed"
+    digest = copy.copy_later_erasures()
+    source.objects[key] = b"two"
+    digest = copy.copy_later_erasures(digest)
+    assert target.objects[key] == b"two"
+    target.write(key, b"three")
+    copy.copy_later_erasures(digest)
+    assert target.objects[key] == b"three"
+
+
+def test_unchanged_erasures_are_not_read_again(backup_store):
+    real, target, key, tag = StoreClient(backup_store), FakeBucket(), f"{(cluster_id := uuid4())}/erasures/sealed", ""
+    real.ensure_bucket()
+    copy = FolderCopy(real, target, cluster_id, 60)
+    assert not copy.copy_changed_erasures(tag)
+    for content in (b"one", b"two"):
+        real.write(key, content)
+        tag, target.requests = copy.copy_changed_erasures(tag), 0
+        assert (copy.copy_changed_erasures(tag), target.requests, target.objects[key]) == (tag, 0, content)

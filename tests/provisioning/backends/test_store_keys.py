@@ -87,6 +87,11 @@ def test_a_probe_finds_stores_that_do_not_scope(minio, backup_store, monkeypatch
     assert "token service" in key_scope.find_scope(backup_store).reason
     with pytest.raises(Temporary, match="gives engines no key"):
         key_scope.find_scope(replace(backup_store, role_arn="arn:aws:iam::1:role/engines"))
+    assert key_scope.find_scope(minio.store).hours
+    with pytest.raises(Temporary, match="no longer gives"):
+        key_scope.find_scope(replace(minio.store, sts_endpoint=backup_store.endpoint))
+    StoreClient(minio.store).delete_as_given([Version(key_scope.SCOPED_MARK)])
+    monkeypatch.setattr(key_scope, "_probes", {})
     monkeypatch.setattr(key_scope, "_policy_of", lambda *_: "")
     assert "could read another folder" in key_scope.find_scope(minio.store).reason
 

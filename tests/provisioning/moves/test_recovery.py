@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from django.db.models import F
 from django.db.models.functions import Now
 
 from billing.models import UsageSpan
@@ -129,17 +130,20 @@ def test_a_later_outage_needs_its_own_declaration(cluster, region, archived_at):
     assert not lost_regions.has_due()
 
 
-def test_the_second_site_stands_in_for_a_lost_store(cluster, region, other, archived_at, settings, monkeypatch):
+def test_the_second_site_stands_in_for_a_lost_store(alice, cluster, region, other, archived_at, settings, monkeypatch):
     settings.SECOND_SITES = {"pretend": {**settings.BACKUP_STORE, "bucket": "second"}}
-    site, region.faults["store"] = FakeBucket(dict(region.store.objects)), [Temporary("Down.")] * 100
+    site, uncopied = FakeBucket(dict(region.store.objects)), create_backup(alice, cluster)
+    region.faults["store"] = [Temporary("Down.")] * 100
     monkeypatch.setattr(moves, "StoreClient", lambda *_: site)
     operation = run_until(declare(region), "fence")
     assert Move.objects.get().step_since > database_now(), "an engine that reaches its store learns of this later"
     run_until(operation)
+    Cluster.objects.update(placement=F("placement") + 1)  # as after a further move
     unfenced = region.add_point(cluster.pk, database_now())
     bring_back(region)
     clear_remains()
     assert (serves(other, cluster), reloaded(cluster).data_source.as_of) == (True, archived_at)
+    assert f"{cluster.pk}/1/{uncopied.number}/manifest.json" in other.store.objects
     assert unfenced not in other.store.objects
     assert list(region.store.objects) == [f"{cluster.pk}/owner"]
 
