@@ -166,6 +166,7 @@ REASONS = {
     "provisioning.Region.backend": "one of the backends",
     "provisioning.Cluster.home_domain": "a region's domain",
     "provisioning.Cluster.token_versions": "numbers",
+    "provisioning.Move.step": "one of the kinds of step",
     "provisioning.Move.published_name": "a cluster's id and a region's domain",
     "provisioning.Move.error_message": "from Flowplane, a region or a store, never from an engine",
     "provisioning.Region.drain_reason": "written by an operator",
