@@ -164,8 +164,6 @@ SENTENCES: dict[str, str] = {
     "operator.payer.removed": "Removed the organization’s link to Stripe",
     "operator.payment.transfer_recorded": "Recorded a bank transfer",
     "operator.payment.written_off": "Wrote off an invoice’s balance",
-    "operator.region.draining_begun": "Started draining a region",
-    "operator.region.draining_ended": "Stopped draining a region",
     "operator.region.maintenance_begun": "Started a region’s maintenance",
     "operator.region.maintenance_ended": "Ended a region’s maintenance",
     "operator.user.appointed": "Made a user an operator",

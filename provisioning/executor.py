@@ -18,6 +18,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings, Reques
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.domain.former import FormerHook
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster
 from provisioning.models import Cluster
 from provisioning.planner import (
@@ -141,7 +142,7 @@ def dns_records() -> DnsRecords:
         "provisioning.backends.kubernetes.dns.ExternalNameRecords"
     )
     if settings.DNS_KUBECONFIG is None:
-        raise Temporary("FLOWPLANE_DNS_KUBECONFIG is not set for this process.")
+        raise Temporary(with_note("The cluster’s DNS record cannot be written.", "Set FLOWPLANE_DNS_KUBECONFIG."))
     return records_class(settings.DNS_KUBECONFIG)
 
 

@@ -10,7 +10,8 @@ from pathlib import Path
 from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
-from provisioning.domain.enums import OperationKind
+from provisioning.domain.enums import MOVE_KINDS, OperationKind
+from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
 from provisioning.services.undo import REVERTIBLE_KINDS
 from provisioning.workflows.audit_rules import RULES
@@ -57,7 +58,7 @@ def computed_actions() -> dict[str, list[str]]:
     return {
         "account.{}": [f"account.{notice}" for notice in notices],
         "cluster.{}_requested": [f"cluster.{kind}_requested" for kind in OperationKind],
-        "cluster.{}_withdrawn": [f"cluster.{kind}_withdrawn" for kind in REVERTIBLE_KINDS],
+        "cluster.{}_withdrawn": [f"cluster.{kind}_withdrawn" for kind in (*REVERTIBLE_KINDS, *MOVE_KINDS)],
         "operator.{}.{}": [
             *(f"operator.{kind}.added" for kind in kinds("may_add")),
             *(f"operator.{kind}.changed" for kind in kinds("may_change")),
@@ -68,7 +69,7 @@ def computed_actions() -> dict[str, list[str]]:
 
 def test_every_recorded_action_has_a_sentence() -> None:
     found, computed = actions_in_source() | {rule.action for rule in RULES.values()}, computed_actions()
-    found |= {action.audit_action for action in ACTIONS}
+    found |= {action.audit_action for action in (*ACTIONS, *CONTROLS)}
     assert {name for name in found if "{}" in name} == computed.keys()
     actions = {action for name in found for action in computed.get(name, [name])}
     assert sorted(actions - SENTENCES.keys()) == []

@@ -32,7 +32,7 @@ from tenants.models import (
 from tenants.services.accounts import end_all_sessions
 from tenants.services.closures import announce
 
-_COPIES = "Earlier backups of Flowplane’s own database, and its logs, until an operator deletes them"
+_COPIES = "Earlier backups of Flowplane’s own database, and its logs, for as long as its operators keep those"
 
 
 def erase_organization(closure: Closure, organization: Organization) -> None:

@@ -44,6 +44,7 @@ class OperatorAction:
         sentence: what the operator did, for the audit trail and the mail. The target's name can follow it.
         roles: any one of them allows it.
         is_relevant: whether the target's page gets a button.
+        released_action: its name in audit events, if an earlier release has fixed that.
     """
 
     model: type[Cluster | Region | Organization | Credential | User]
@@ -55,6 +56,7 @@ class OperatorAction:
     is_relevant: Callable[[Any], object]
     roles: tuple[OperatorRole, ...] = (OperatorRole.SUPPORT, OperatorRole.FLEET)
     arguments: tuple[ActionArgument, ...] = ()
+    released_action: str = ""
 
     @property
     def target(self) -> str:
@@ -74,7 +76,7 @@ class OperatorAction:
     @property
     def audit_action(self) -> str:
         """Its name in audit events."""
-        return f"operator.{self.target}.{self.name.replace('-', '_')}_requested"
+        return self.released_action or f"operator.{self.target}.{self.name.replace('-', '_')}_requested"
 
 
 def _restart(run: ActionRun, row: Cluster) -> None:
@@ -265,6 +267,7 @@ ACTIONS = (
         "drain",
         draining.start_draining,
         title="Drain region",
+        released_action="operator.region.draining_begun",
         sentence="started draining the region",
         description="It accepts no new clusters, and its clusters move to other regions. With the pace “windows”, they "
         "do so in their maintenance windows after a week’s notice; with “now”, at once. Their teams get a mail "
@@ -278,6 +281,7 @@ ACTIONS = (
         "stop-draining",
         draining.stop_draining,
         title="Stop draining",
+        released_action="operator.region.draining_ended",
         sentence="stopped draining the region",
         description="It is open or closed as it was before.",
         is_relevant=lambda row: row.draining_since,
