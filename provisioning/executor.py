@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, assert_never
 
+from django.apps import apps
 from django.conf import settings
 from django.utils.module_loading import import_string
 
@@ -20,7 +21,6 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.domain.former import FormerHook
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster
-from provisioning.models import Cluster
 from provisioning.planner import (
     Action,
     DeleteFormerData,
@@ -60,7 +60,10 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
 
 
 def _list_local_client_ports() -> set[int]:
-    rows = Cluster.objects.live().filter(region__backend="local").only("endpoint_grpc")
+    """The model is looked up late, so that a backend can be driven without Django's settings."""
+    rows = (
+        apps.get_model("provisioning", "Cluster").objects.live().filter(region__backend="local").only("endpoint_grpc")
+    )
     return {row.client_port for row in rows}
 
 

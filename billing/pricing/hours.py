@@ -75,15 +75,23 @@ class WeeklyHours:
                     yield start, end
 
 
-def parse_any_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
+def _parse_any_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
     """Return the hours that somebody has typed. Raises `InvalidRequest`."""
     times = parse_time_of_day(starts, field="starts"), parse_time_of_day(ends, field="ends")
     return WeeklyHours(_parse_weekdays(weekdays), *times, clean_time_zone(time_zone))
 
 
+def parse_window(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
+    """Return a maintenance window that somebody has typed. Raises `InvalidRequest`, also if its day is unclear."""
+    hours = _parse_any_hours(weekdays, starts, ends, time_zone)
+    if hours.starts == time() and starts.strip().startswith(str(_MIDNIGHT)):
+        raise InvalidRequest("For a start at midnight, choose the following day and 00:00.", field="starts")
+    return hours
+
+
 def parse_hours(weekdays: Iterable[str], starts: str, ends: str, time_zone: str) -> WeeklyHours:
     """Return the hours that somebody has typed. Raises `InvalidRequest`, also if they have no pause."""
-    hours = parse_any_hours(weekdays, starts, ends, time_zone)
+    hours = _parse_any_hours(weekdays, starts, ends, time_zone)
     if not hours.share_paused:
         raise InvalidRequest("These hours leave no time to sleep. Leave out a day, or some hours.", field="ends")
     return hours

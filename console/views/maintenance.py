@@ -12,7 +12,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
-from billing.pricing.hours import WEEKDAYS, format_hours, parse_any_hours
+from billing.pricing.hours import WEEKDAYS, format_hours, parse_window
 from console.views.common import call_and_redirect, call_service, organization_page, preview_change, status_of
 from provisioning import selectors
 from provisioning.selectors import maintenance as read
@@ -48,7 +48,7 @@ class MaintenanceWindowForm(forms.Form):
     def save(self, actor: Actor, cluster_id: UUID) -> read.WindowDetail:
         """Save a valid form."""
         data = self.cleaned_data
-        hours = parse_any_hours(data["weekdays"], data["starts"], data["ends"], data["time_zone"])
+        hours = parse_window(data["weekdays"], data["starts"], data["ends"], data["time_zone"])
         return requests.save_window(
             actor=actor, cluster_id=cluster_id, hours=hours, is_volunteer=data["is_volunteer"], now=database_now()
         )

@@ -10,7 +10,7 @@ from rest_framework import serializers, status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from billing.pricing.hours import WEEKDAYS, format_hours, parse_any_hours
+from billing.pricing.hours import WEEKDAYS, format_hours, parse_window
 from provisioning import selectors
 from provisioning.api.base import IF_MATCH, ActorView, WriteView, describe_action
 from provisioning.api.queries import DryRunQuery
@@ -84,7 +84,7 @@ class MaintenanceWindowView(ActorView):
         """Set the window. Pending maintenance moves with it, but never past its deadline."""
         selectors.cluster(self.actor, cluster_id)
         body = read_body(MaintenanceWindowChange, request)
-        hours = parse_any_hours(body["weekdays"], body["starts"], body["ends"], body["time_zone"])
+        hours = parse_window(body["weekdays"], body["starts"], body["ends"], body["time_zone"])
         window = requests.save_window(
             actor=self.actor, cluster_id=cluster_id, hours=hours, is_volunteer=body["is_volunteer"], now=database_now()
         )

@@ -50,6 +50,7 @@ from provisioning.models import (
 )
 from provisioning.monitoring import capacity, installation, stores
 from provisioning.policy.waves import FleetState
+from provisioning.selectors.backups import is_cancelled
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 
@@ -254,7 +255,7 @@ CONCERNS = {
     "backup_failed": Concern(
         "Backups failed in 24 h",
         Backup,
-        lambda rows: rows.filter(state=BackupState.FAILED, created_at__gt=Now() - _DAY),
+        lambda rows: rows.filter(~is_cancelled(), state=BackupState.FAILED, created_at__gt=Now() - _DAY),
     ),
     "move_failed": Concern(
         "Moves failed in 24 h",

@@ -89,12 +89,15 @@ def annotated_backups(actor: Actor) -> QuerySet[Backup]:
     copies = Operation.objects.filter(organization=OuterRef("organization"), cluster__drill_of=OuterRef("pk"))
     drills = copies.filter(kind=OperationKind.CREATE, state__in=OPEN_STATES)
     rows = Backup.objects.for_organization(actor.organization).select_related("cluster__region")
-    # A backup that is cancelled with its operation is stored as failed, with that operation's message.
+    return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled())
+
+
+def is_cancelled() -> Q:
+    """Select backups that were cancelled with their operation. They are stored as failed, with its message."""
     cancelled = Operation.objects.filter(
         cluster=OuterRef("cluster"), state=OperationState.CANCELLED, error_message=OuterRef("error_message")
     )
-    is_cancelled = Q(state=BackupState.FAILED) & Exists(cancelled)
-    return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled)
+    return Q(Exists(cancelled), state=BackupState.FAILED)
 
 
 def _backup_detail(row: Backup) -> BackupDetail:

@@ -43,7 +43,7 @@ def target_refusal(row: Cluster, region: Region) -> str:
         "this installation has no DNS for moved clusters": changes_dns(row, region) and not settings.DNS_KUBECONFIG,
     }
     own = next((reason for reason, applies in reasons.items() if applies), "")
-    return own or placement.exclusion_reason(region.capacity, row.required_labels)
+    return placement.exclusion_reason(region.capacity, row.required_labels) or own
 
 
 def changes_dns(row: Cluster, target: Region) -> bool:

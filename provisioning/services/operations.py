@@ -57,6 +57,7 @@ def supersede_operations(row: Cluster, *, error_code: str, message: str) -> None
         operation.finished_at = Now()
         operation.error_code, operation.error_message = error_code, message
         operation.save()
+        operation.steps.filter(state=StepState.RUNNING).update(finished_at=Now())
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
     backups.fail_pending(row, message)
 

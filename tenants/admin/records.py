@@ -49,8 +49,12 @@ class ClosureAdmin(OperatorAdmin):
     search_fields = ("organization__name", "organization__id", "account_id")
     list_select_related = ("organization",)
     ordering = ("-created_at",)
-    exclude = ("report",)
-    readonly_fields = ("links",)
+    exclude = ("report", "is_by_operator")
+    readonly_fields = ("requested_by", "links")
+
+    def requested_by(self, row: Closure) -> str:
+        """Say who can undo it."""
+        return "An operator" if row.is_by_operator else "The customer"
 
     @admin.display(description="see also")
     def links(self, row: Closure) -> str:

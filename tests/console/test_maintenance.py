@@ -22,6 +22,7 @@ def test_a_team_sees_postpones_and_applies_maintenance_in_the_console(browser, a
     url = page("cluster_maintenance", ids[0])
     assert all(url in text_of(session, it) for it in (page("cluster", ids[0]), page("notifications")))
     assert "at least an hour" in session.post(url, WINDOW | {"ends": "00:29"}).text
+    assert "following day" in session.post(url, WINDOW | {"starts": "24:00"}).text
     shown = session.post(url, WINDOW, follow=True).text
     assert all(it in shown for it in ("Sat, 23:30 to 01:00, Asia/Tokyo", "A &lt;fix&gt;", "2080-01-31", "Postpone to"))
     assert "was postponed" in session.post(page("maintenance_postpone", *ids), follow=True).text

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from base64 import b32decode
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,8 @@ import grpc
 import psycopg
 import pytest
 import requests
-from allauth.mfa.totp.internal.auth import format_hotp_value, hotp_value
+from cryptography.hazmat.primitives.hashes import SHA1
+from cryptography.hazmat.primitives.twofactor.totp import TOTP
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
 from embedded.database import superuser_address
@@ -47,7 +49,7 @@ class Customer(UserClient):
 
         def activate() -> bool:  # a code may expire on its way
             (secret,) = set(re.findall(r'value="([A-Z2-7]{32})"', self.page(path)))
-            code = format_hotp_value(hotp_value(secret, int(time.time()) // 30))
+            code = TOTP(b32decode(secret), 6, SHA1(), 30).generate(time.time()).decode()
             return "Incorrect code" not in self.press(path, code=code)
 
         wait_for(activate, seconds=60, what="The authenticator app's activation")

@@ -92,6 +92,11 @@ def test_a_notice_cannot_be_published_with_a_text_that_the_preview_lacked(site):
     assert Announcement.objects.get().is_draft
 
 
+def test_a_notice_that_nobody_would_see_is_not_published(site):
+    row = Announcement.objects.create(text="Late", is_draft=True, ends_at="2020-01-01T10:00Z")
+    assert "already ended" in site.post(reverse("admin:provisioning_announcement_publish", args=[row.pk])).text
+
+
 def test_an_earlier_announcement_stays_a_banner_for_users_until_it_ends(alice, browser, client):
     Announcement.objects.create(text="Disks <fail>")
     assert SHOWN in browser(alice).get("/clusters").text

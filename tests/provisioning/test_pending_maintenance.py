@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from django.db.models.functions import Now
 
-from billing.pricing.hours import parse_any_hours
+from billing.pricing.hours import parse_window
 from common.errors import Conflict
 from provisioning import services
 from provisioning.models import Cluster, Installation, PendingMaintenance, Region
@@ -34,7 +34,7 @@ def cluster(region, alice):
 
 
 def set_window(person, cluster, day):
-    hours = parse_any_hours([day], "2", "4", "Europe/Berlin")
+    hours = parse_window([day], "2", "4", "Europe/Berlin")
     requests.save_window(actor=person.actor, cluster_id=cluster.pk, hours=hours, now=MONDAY)
 
 

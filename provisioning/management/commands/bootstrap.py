@@ -64,6 +64,8 @@ class Command(BaseCommand):
             if gets_prices:
                 publish_starting_prices(currency=settings.BILLING_CURRENCY)
             tenancy.ensure_signing_key()
+        if options["local_region"]:
+            self.stdout.write(f"The region {region.slug} is ready.")
         publish_keys()
         trust.publish(settings.CA_CERT_FILE)
         if Release.objects.exclude(version__regex=MANAGED_PATTERN).exists():

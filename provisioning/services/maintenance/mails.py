@@ -50,4 +50,5 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
     rows = rows.exclude(state=MaintenanceState.CANCELLED).select_related("cluster__window").order_by("cluster__name")
     now = database_now()
     entries = [(detail_of(row, now), window_of(row.cluster).hours.time_zone) for row in rows]
-    return mail.MailTopic(subject.organization.name, "/clusters", {"entries": entries}) if entries else None
+    details = {"entries": entries, "has_time": any(row.deadline is None or row.deadline > now for row in rows)}
+    return mail.MailTopic(subject.organization.name, "/clusters", details) if entries else None

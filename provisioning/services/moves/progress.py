@@ -27,6 +27,8 @@ from tenants.actor import SYSTEM
 def advance(row: Cluster, move: Move, step: StepKind, **fields: Any) -> None:
     """Begin the next step."""
     _require_lease(row)
+    # A step that ends in its first reconciliation would otherwise count as skipped.
+    move.operation.steps.filter(kind=move.step, started_at=None).update(started_at=move.step_since)
     move.step = step
     Move.objects.filter(pk=move.pk).update(step=step, **{"step_since": Now(), **fields})
 

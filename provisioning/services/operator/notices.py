@@ -67,8 +67,10 @@ def publish_notice(*, actor: Actor, notice_id: UUID, sends_mail: bool = True) ->
     row, now = _lock(actor, notice_id), database_now()
     if row.published_at:
         raise Conflict("This notice is published already. Post an update instead.")
+    if row.starts_at is None and row.ends_at and row.ends_at < now:
+        raise Conflict("This notice has already ended. Correct its end, or give it a start.")
     row.is_draft, row.published_at = False, now
-    row.starts_at = row.starts_at or min(now, row.ends_at or now)
+    row.starts_at = row.starts_at or now
     row.mailings += sends_mail
     changes = {"text": (None, row.text), "regions": (None, row.regions), "sends_mail": (None, sends_mail)}
     return _save_and_record(actor, row, "operator.announcement.published", changes)

@@ -12,7 +12,8 @@ from billing.models import Resource
 from common.errors import Conflict, Temporary
 from provisioning import services
 from provisioning.errors import NoCapacity, RegionUnreachable
-from provisioning.models import Cluster, Move, Orphan, PendingMaintenance, Region
+from provisioning.models import Cluster, Move, OperationStep, Orphan, PendingMaintenance, Region
+from provisioning.monitoring.concerns import CONCERNS
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, regions, stale_database
 from provisioning.services.maintenance.periodic import run_maintenance
@@ -56,6 +57,7 @@ def test_a_cluster_moves_away_and_back_with_its_address_and_backups(alice, clust
     operation = run_until(move(""), "seal")
     stored.add(region.add_point(cluster.pk, database_now()))
     assert run_until(operation).state == "succeeded"
+    assert {step.state for step in operation.steps.all()} == {"done"}
     other.store.objects[f"{cluster.pk}/erasures/sealed"] = b"later"
     region.store.objects[f"{cluster.pk}/erasures/sealed"] = b"earlier"
     clear_remains()
@@ -106,6 +108,8 @@ def test_a_worker_may_crash_after_any_step(cluster, region, other, move, monkeyp
 @pytest.mark.parametrize("step", MOVE_STEPS[:-1])
 def test_a_move_can_be_cancelled_until_the_switch(alice, cluster, region, other, move, step):
     services.cancel_operation(actor=alice.actor, operation_id=run_until(move(), step).pk)
+    assert not CONCERNS["backup_failed"].select(cluster.backups.all())
+    assert not OperationStep.objects.filter(started_at__isnull=False, finished_at=None)
     assert_stays(cluster, region, other)
 
 

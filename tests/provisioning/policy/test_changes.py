@@ -13,6 +13,7 @@ CODES = {
     "C": "not_cancellable",
     "D": "already_deleting",
     "H": "not_available",
+    "L": "conflict",
     "N": "no_former_engine",
     "P": "deletion_protected",
     "R": "former_engine_runs",
@@ -23,28 +24,29 @@ CODES = {
 # One column for each `Change`, in its order:
 #                     update schedule grant revoke | suspend resume resize upgrade downgrade | back_up restore
 #                   set_archive roll_back | delete undo | start_new stop_former delete_former | restart
+#                   | move recover, which this release is too early for: see test_moves.py
 REFUSALS = {
-    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .",
-    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .",
-    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H",
-    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .",
-    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N  .",
-    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N  B",
-    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N  B",
-    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N  B",
-    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .",
-    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .",
-    "undo window":     "D D D D  D D D D D  D D D D  D .  D D D  D",
-    "deleting":        "D D D D  D D D D D  D D D D  D D  D D D  D",
-    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T",
-    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U",
-    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U",
-    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U",
-    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .",
-    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .",
-    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .",
-    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .",
-    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .",
+    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
+    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L",
+    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H  X L",
+    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .  X L",
+    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N  .  X L",
+    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L",
+    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N  B  B L",
+    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L",
+    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
+    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
+    "undo window":     "D D D D  D D D D D  D D D D  D .  D D D  D  D D",
+    "deleting":        "D D D D  D D D D D  D D D D  D D  D D D  D  D D",
+    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T  T T",
+    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U  U U",
+    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U  U U",
+    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U  U U",
+    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .  X L",
+    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .  X L",
+    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .  X L",
+    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .  X L",
+    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
 }  # fmt: skip
 
 
@@ -55,7 +57,7 @@ def test_refusals(name):
 
 
 ALWAYS = {"update", "schedule", "grant_access", "revoke_access", "resize", "upgrade", "back_up", "restore_backup"}
-ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete", "restart"}
+ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete", "restart", "move"}
 ON_FORMER = {"update", "grant_access", "delete", "start_new_engine"}
 
 
@@ -89,4 +91,4 @@ def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
 def test_changes_that_can_lose_data_need_the_permission_to_delete():
     destructive = {change for change in Change if permission_for_change(change) is Permission.CLUSTERS_DELETE}
     former = {"start_new_engine", "stop_former", "delete_former"}
-    assert destructive == {"restore_backup", "delete", "undo_deletion"} | former
+    assert destructive == {"restore_backup", "delete", "undo_deletion", "recover"} | former

@@ -5,7 +5,7 @@ from uuid import UUID
 
 import pytest
 
-from billing.pricing.hours import parse_any_hours
+from billing.pricing.hours import parse_window
 from provisioning.policy.maintenance import MIN_WINDOW, default_window, next_start, postponed_start
 
 
@@ -14,7 +14,7 @@ def at(text):
 
 
 def sundays(starts="02:00", ends="04:00", zone="Europe/Berlin"):
-    return parse_any_hours(["sun"], starts, ends, zone)
+    return parse_window(["sun"], starts, ends, zone)
 
 
 @pytest.mark.parametrize(
