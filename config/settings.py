@@ -301,11 +301,11 @@ EDGE_CHECK = env.flag("EDGE_CHECK", "off")
 # The rate limit of one process for a region's API server. A burst may be twice as large.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)
 # The optional S3 store for engine backups.
-_store_key = ("BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY")
-_has_identity = env.flag("BACKUP_S3_IDENTITY", "off") and not env.all_or_none(*_store_key)
-_store = env.all_or_none(
-    "BACKUP_S3_ENDPOINT", "BACKUP_S3_REGION", "BACKUP_S3_BUCKET", *(() if _has_identity else _store_key)
+_has_identity = env.flag("BACKUP_S3_IDENTITY", "off") and not env.all_or_none(
+    "BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY"
 )
+_store_key = () if _has_identity else ("BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY")
+_store = env.all_or_none("BACKUP_S3_ENDPOINT", "BACKUP_S3_REGION", "BACKUP_S3_BUCKET", *_store_key)
 _sts = {
     "role_arn": env.text("BACKUP_S3_ROLE_ARN", ""),
     "sts_endpoint": env.optional_web_address("BACKUP_S3_STS_ENDPOINT") or "",
@@ -347,7 +347,7 @@ _status = env.all_or_none(
 )
 STATUS_STORE: dict[str, Any] | None = _status and {
     **{name.removeprefix("STATUS_S3_").lower(): value for name, value in _status.items()},
-    "endpoint": env.web_address("STATUS_S3_ENDPOINT"),
+    "endpoint": env.optional_web_address("STATUS_S3_ENDPOINT"),
 }
 # The heartbeat file of the worker, clock and watch processes (common/pulse.py).
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None

@@ -72,9 +72,9 @@ restoreFrom: ""
 requireData: false
 # With replication and requireData: engine-0 turns a single node's data into the cluster's. Needs release 1.7.
 fromSingleNode: false
-# For moves between regions: number, ownerUrl, earlierAudiences, sealedFor and prefetch. The first is the engine's option
-# --placement, and the others are the options of those names. Needs release 1.7.
-placement: {}
+# For moves between regions. The number is the engine's option --placement, without which the others have no effect.
+# They are the options of those names. Needs release 1.7.
+placement: {number: null, ownerUrl: "", earlierAudiences: [], sealedFor: 0, prefetch: 0}
 # Any text. Changing it restarts the pods according to updateStrategy. New backupStore keys need such a restart.
 digest: ""
 

@@ -21,7 +21,7 @@
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
 {{- if .Values.fromSingleNode }}{{ $_ := set $settings "FROM_SINGLE_NODE" "yes" }}{{ end -}}
-{{- with .Values.placement -}}
+{{- with and (not (kindIs "invalid" (.Values.placement).number)) .Values.placement -}}
 {{- $_ := set $settings "PLACEMENT" (int64 .number | toString) -}}
 {{- with .ownerUrl }}{{ $_ := set $settings "OWNER_URL" . }}{{ end -}}
 {{- with .earlierAudiences }}{{ $_ := set $settings "EARLIER_AUDIENCES" (join "," .) }}{{ end -}}
