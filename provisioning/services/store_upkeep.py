@@ -207,7 +207,7 @@ def _delete_surplus(folder: StoredFolder, store: BackupStore) -> timedelta | Non
 def _require_known_regions() -> None:
     """A misspelt slug makes a region's real stores look like a surplus."""
     if unknown := {*settings.REGION_STORES, *settings.SECOND_SITES} - set(Region.objects.values_list("pk", flat=True)):
-        raise Permanent(f"FLOWPLANE_REGION_STORES names the unknown region {min(unknown)}, so nothing is deleted.")
+        raise Permanent(f"The settings of the stores name the unknown region {min(unknown)}, so nothing is deleted.")
 
 
 def _find_cut(row: Cluster, store: BackupStore) -> datetime | None:
