@@ -203,12 +203,12 @@ def test_the_operator_site_is_closed_to_customers(
     client = browser(alice)
     ids = {**resources.ids, "object_id": resources.ids["cluster_id"], "app_label": "provisioning", "url": "x"}
     ids |= {"content_type_id": "1", "orphan_id": str(uuid4()), "slug": "pretend", "name": "begin-maintenance"}
-    ids |= {"book_id": str(uuid4())}
     for route in all_routes("/operator/"):
         pattern = route.pattern.replace("(?P<app_label>provisioning|tenants|billing)", "<app_label>")
         if "(?P" in pattern:
             continue
-        response = call(client, "get", Route(pattern, route.view).address(ids).rstrip("$"), None)
+        others = dict.fromkeys(Route(pattern, route.view).parameters, str(uuid4()))
+        response = call(client, "get", Route(pattern, route.view).address(others | ids).rstrip("$"), None)
         assert response.status_code in (302, 403, 404), (route.pattern, response.status_code)
         assert not leaked_values(response, resources)
 

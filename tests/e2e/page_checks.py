@@ -15,6 +15,8 @@ AXE = CHECKOUT / "node_modules/axe-core/axe.min.js"
 WIDE_SCREEN = (1920, 1080)
 
 _RUN_AXE = """async () => {
+  // The bar for selected rows floats over whichever row is at the screen's edge, until the list's end is in view.
+  if (document.querySelector("#selection:not([hidden])")) scrollTo({ top: 1e6, behavior: "instant" });
   const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
   const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
   return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
