@@ -62,7 +62,7 @@ def test_region_actions_submit_their_own_form_with_the_note(operator, region):
     forms = Forms(page(site, "provisioning_region_change", "pretend"))
     fields, buttons = forms.fields["region-actions"], forms.buttons["region-actions"]
     assert fields.keys() == {"csrfmiddlewaretoken", "note"}
-    assert [button["value"] for button in buttons] == ["Start maintenance", "Start draining"]
+    assert [button["value"] for button in buttons] == ["Start maintenance"]
 
     question = site.post(buttons[0]["formaction"], fields | {"note": "Until noon."})
     site.post(buttons[0]["formaction"], fields | dict(question.context["hidden"]))
