@@ -166,6 +166,7 @@ class ViewChild:
             generation=generation if self._node.layout.is_cluster else 0,
             key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
             own_sources=(backup or prefix, prefix),
+            is_test=settings.is_test,
         )
         process = subprocess.Popen(
             [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],

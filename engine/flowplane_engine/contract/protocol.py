@@ -66,6 +66,7 @@ class ViewSettings(msgspec.Struct, frozen=True):
     # Where they mean the same instances: in that backup, and under this cluster's prefix.
     own_sources: tuple[str, ...] = ("",)
     origin: str = ""
+    is_test: bool = False
 
     @property
     def max_lag_ms(self) -> int:

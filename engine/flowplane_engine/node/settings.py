@@ -87,6 +87,7 @@ class Settings:
     is_from_single_node: bool
     salvage: bool
     sealing_keys: tuple[str, ...] = field(repr=False)
+    is_test: bool = False
 
     @property
     def may_move(self) -> bool:
