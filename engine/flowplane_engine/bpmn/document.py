@@ -147,3 +147,9 @@ def descendants(xml: XmlElement, *kinds: str) -> Iterator[XmlElement]:
     """Return all elements of some kinds within an element, in the order of the file."""
     found: Iterator[XmlElement] = xml.iterdescendants(*(BPMN + kind for kind in kinds))
     return found
+
+
+def read_version_tag(xml: XmlElement) -> str:
+    """Return the version tag of a process or a decision, or ""."""
+    tag = xml.find(f"{{*}}extensionElements/{ZEEBE}versionTag")
+    return "" if tag is None else attribute(tag, "value")

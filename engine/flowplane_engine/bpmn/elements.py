@@ -84,6 +84,7 @@ def read_process(draft: Draft) -> None:
     _check_settings(draft, draft.xml)
     _read_content(draft, draft.xml, draft.process.root, depth=0)
     draft.process.name = document.attribute(draft.xml, "name")
+    draft.process.version_tag = document.read_version_tag(draft.xml)
     if (start := draft.process.root.start) is not None:
         draft.process.start_form_id = activities.read_form_id(draft.origins[start])
 

@@ -273,6 +273,7 @@ class Process:
     root: Element = field(init=False)
     start_events: list[Element] = field(default_factory=list)
     name: str = ""
+    version_tag: str = ""
     start_form_id: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)

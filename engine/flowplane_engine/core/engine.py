@@ -7,60 +7,44 @@ node drops the engine and reads the log again.
 
 from __future__ import annotations
 
-from io import BytesIO
-from typing import TYPE_CHECKING, assert_never
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from flowplane_engine.core import requests, user_tasks
+from flowplane_engine.core import user_tasks
 from flowplane_engine.core import variables as documents
-from flowplane_engine.core.ad_hoc import AdHocSubprocesses
-from flowplane_engine.core.added_partitions import add_partition, adopt_partition
-from flowplane_engine.core.catching import EventCatcher
-from flowplane_engine.core.conditions import Conditions
-from flowplane_engine.core.controls import adopt_controls, change_controls, purge_log
-from flowplane_engine.core.deployments import Deployed, Deployments
+from flowplane_engine.core.controls import change_controls, purge_log
+from flowplane_engine.core.deployments import Deployed
 from flowplane_engine.core.documents import NO_VARIABLES, join
-from flowplane_engine.core.due_items import DueItemFailed, DueItems
+from flowplane_engine.core.due_items import DueItemFailed
+from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
 from flowplane_engine.core.events import (
-    ClockSetBack,
     MessageExpired,
-    RequestReceived,
-    RequestsDelivered,
     SealChanged,
     SignalBroadcast,
     Step,
 )
-from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
 from flowplane_engine.core.incidents import resolve_incident
 from flowplane_engine.core.instances import (
     Job,
 )
-from flowplane_engine.core.jobs import Jobs
 from flowplane_engine.core.limits import (
     check_room,
     start_slice,
 )
-from flowplane_engine.core.messages import Correlation, MessageBroker
-from flowplane_engine.core.migration import Migrator
-from flowplane_engine.core.modification import Modification, Modifier, check_can_end, find_element_instance
+from flowplane_engine.core.messages import Correlation
+from flowplane_engine.core.modification import Modification, check_can_end, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.seal import Seal
-from flowplane_engine.core.snapshot import list_tables, load_state
-from flowplane_engine.core.snapshot_rows import Tables, write_tables
-from flowplane_engine.core.state import State
-from flowplane_engine.core.tokens import FinishedInstance, Tokens
+from flowplane_engine.core.tokens import FinishedInstance
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, decode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, MutableSequence, Sequence
+    from collections.abc import Collection, Mapping, MutableSequence, Sequence
 
-    from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
-    from flowplane_engine.core.room import Room
-    from flowplane_engine.core.tracing import Tracer
     from flowplane_engine.dmn.evaluation import Evaluation
     from flowplane_engine.dmn.model import Decision
 
@@ -75,181 +59,8 @@ __all__ = [
 ]
 
 
-class ReceiptFailed(Exception):
-    """Another partition's request failed unexpectedly."""
-
-    def __init__(self, sender: int, number: int) -> None:
-        super().__init__(f"request {number} of partition {sender}")
-        self.sender = sender
-        self.number = number
-
-
-class Engine:
+class Engine(EngineBase):
     """All commands of a partition."""
-
-    def __init__(self, state: State | None = None) -> None:
-        """Start with an empty state, or with one from a snapshot."""
-        self.state = state or State()
-        self._tokens = Tokens(self.state)
-        self._catcher = EventCatcher(self._tokens)
-        self._messages = MessageBroker(self._tokens, self._catcher)
-        self._conditions = Conditions(self._tokens, self._catcher)
-        self._ad_hoc = AdHocSubprocesses(self._tokens)
-        self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
-        self._deployments = Deployments(self._tokens, self._catcher)
-        self._jobs = Jobs(self._tokens, self._catcher)
-        self._modifier = Modifier(self._tokens)
-        self._migrator = Migrator(self._tokens, self._catcher)
-        self._due_items = DueItems(self._tokens, self._catcher, self._conditions, self._execution)
-        self._failed_request: tuple[int, int] | None = None
-
-    # Node interface ---------------------------------------------------------------------------------------------------
-
-    @property
-    def events(self) -> Sequence[Event]:
-        """The emitted events that have not been taken yet."""
-        return self._tokens.events
-
-    @property
-    def sent_requests(self) -> int:
-        """How many requests to other partitions this engine has emitted."""
-        return self._tokens.sent_requests
-
-    @property
-    def written_bytes(self) -> int:
-        """How many bytes of variables this engine has emitted."""
-        return self._tokens.written_bytes
-
-    def take_over(self, room: Room) -> None:
-        """Begin to lead. The node keeps `room` up to date."""
-        self._tokens.budgets.take_over(room)
-
-    def set_tracer(self, tracer: Tracer | None) -> None:
-        """Trace the instances that start from now on, or none."""
-        self._tokens.tracer = tracer
-
-    def take_events(self) -> list[Event]:
-        """Return and clear the events emitted since the last call."""
-        events, self._tokens.events = self._tokens.events, []
-        return events
-
-    def take_finished(self) -> list[FinishedInstance]:
-        """Return the process instances that have ended since the last call."""
-        finished, self._tokens.finished = self._tokens.finished, []
-        return finished
-
-    def apply_all(self, events: Iterable[Event]) -> None:
-        """Apply events from the log."""
-        self.state.apply_all(events)
-
-    def list_tables(self) -> Tables:
-        """Return the state, to be written in pieces."""
-        return list_tables(self.state)
-
-    def snapshot(self) -> bytes:
-        """Return the whole state at once, which takes as much memory again."""
-        write_tables(self.list_tables(), file := BytesIO())
-        return file.getvalue()
-
-    @classmethod
-    def restore(cls, data: bytes | memoryview) -> Engine:
-        """Return an engine with the state of a snapshot."""
-        return cls(load_state(data))
-
-    # Due items --------------------------------------------------------------------------------------------------------
-
-    def set_time(self, now: int) -> None:
-        """Set the current time, in ms since 1970."""
-        if now < self.state.now:
-            self._tokens.emit(ClockSetBack(self.state.now - now))
-            self._tokens.chains.forget_before(None)
-        self.state.now = now
-
-    def next_due(self) -> int | None:
-        """Return when the next item is due, in ms since 1970. The result may be too early."""
-        return self._due_items.find_next()
-
-    def process_due(self) -> None:
-        """Process due timers, deadlines, backoffs, postponed steps and message expiries.
-
-        One call does a limited amount of work, so call again while `next_due` is in the past.
-
-        Raises:
-            DueItemFailed: an item failed partway.
-        """
-        self._due_items.process()
-
-    def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
-        """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
-        if isinstance(failure, ReceiptFailed):
-            self._failed_request = failure.sender, failure.number
-            return
-        self._due_items.set_aside(failure.key)
-
-    # Other partitions -------------------------------------------------------------------------------------------------
-
-    def receive(self, sender: int, numbered: Iterable[tuple[int, requests.PartitionRequest]]) -> None:
-        """Do what another partition has asked, in its order, leaving out what is done already.
-
-        One call does a limited amount of work; `state.received` tells how far it got.
-
-        Raises:
-            ReceiptFailed: a request failed partway.
-        """
-        may_go_on = start_slice(self._tokens)
-        for number, request in numbered:
-            if not may_go_on():
-                return
-            if number > self.state.received[sender]:
-                if (sender, number) == self._failed_request:
-                    # The call ends here, so that a further failure cannot undo this.
-                    self._tokens.emit(RequestReceived(sender, number))
-                    return
-                try:
-                    self._tokens.emit(RequestReceived(sender, number))
-                    self._fulfil(request)
-                    self._execution.run()
-                except Exception as error:
-                    raise ReceiptFailed(sender, number) from error
-
-    def recover(self, sender: int, number: int, repeated: Iterable[requests.PartitionRequest]) -> None:
-        """Do these requests in place of the lost ones up to a number (`core.recovery`)."""
-        self._tokens.emit(RequestReceived(sender, number))
-        for request in repeated:
-            self._fulfil(request)
-
-    def _fulfil(self, request: requests.PartitionRequest) -> None:
-        match request:
-            case requests.AddProcess():
-                self._deployments.receive(request)
-            case requests.AddDecisions() | requests.AddForm():
-                self._tokens.written_bytes += len(request.content)
-                self._deployments.add_resource(request)
-            case requests.Subscribe():
-                self._messages.subscribe(request)
-            case requests.Unsubscribe():
-                self._messages.unsubscribe(request.key, request.name, request.correlation_key)
-            case requests.DeliverMessage():
-                self._messages.take_delivery(request)
-            case requests.ReturnMessage():
-                self._messages.take_back(request.delivery)
-            case requests.DeliverSignal():
-                self._catcher.take_signal(request)
-            case requests.Controls():
-                adopt_controls(self._tokens, request)
-            case requests.AddPartition():
-                adopt_partition(self._tokens, request)
-            case _:
-                assert_never(request)
-
-    def add_partition(self) -> None:
-        """Add the next partition to the cluster. Only the first one does this."""
-        add_partition(self._tokens)
-
-    def confirm_delivery(self, receiver: int, number: int) -> None:
-        """Forget the requests that the receiver has on disk, up to this number."""
-        if number > self.state.outboxes[receiver].delivered:
-            self._tokens.emit(RequestsDelivered(receiver, number))
 
     # Processes ------------------------------------------------------------------------------------------------------
 
@@ -295,6 +106,7 @@ class Engine:
         start_at: Sequence[str] = (),
         traceparent: str = "",
         business_id: str = "",
+        tags: tuple[str, ...] = (),
     ) -> ElementInstance:
         """Start an instance, at its start event or at the elements named. `traceparent` is the caller's."""
         process = self._deployments.find_process(process_id, version, process_key)
@@ -307,7 +119,7 @@ class Engine:
         self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
         traceparent = self._tokens.choose_traceparent(variables, traceparent)
-        instance = self._tokens.start(process, variables, traceparent=traceparent, business_id=business_id)
+        instance = self._tokens.start(process, variables, traceparent=traceparent, business_id=business_id, tags=tags)
         if paths:
             self._tokens.steps.append((instance, Step.BEGIN))
         else:

@@ -12,10 +12,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-import msgspec
-
-from flowplane_engine.core.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
-from flowplane_engine.core.seal import Seal
+from flowplane_engine.core.event_base import Event as Event
+from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
 
 
 class Step(IntEnum):
@@ -47,10 +45,6 @@ class IncidentReason(IntEnum):
     DECISION_NOT_FOUND = 7
 
 
-class Event(msgspec.Struct, array_like=True, gc=False, tag_field="event"):
-    """Base class of all events."""
-
-
 class ProcessDeployed(Event, tag=1):
     """A version of a process. `element_ids` names its elements in the order of their indexes.
 
@@ -71,7 +65,7 @@ class InstanceStarted(Event, tag=2):
     """A process instance. `parent_key` is the call activity that started it, or 0.
 
     A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
-    `traceparent`, see `core.tracing`. Releases before 1.7.0 skip `business_id`, so it needs no data format.
+    `traceparent`, see `core.tracing`. Releases before 1.7.0 skip `business_id` and `tags`, which need no format.
     """
 
     key: int
@@ -81,6 +75,7 @@ class InstanceStarted(Event, tag=2):
     correlation_key: str = ""
     traceparent: str = ""
     business_id: str = ""
+    tags: tuple[str, ...] = ()
 
 
 class ElementEntered(Event, tag=3):
@@ -311,66 +306,6 @@ class ClockSetBack(Event, tag=29):
     milliseconds: int
 
 
-# Only data with several partitions has the following events.
-
-
-class RequestSent(Event, tag=30):
-    """This partition asks something of another one, or of all others (`core.partitioning.ALL_OTHERS`)."""
-
-    receiver: int
-    request: PartitionRequest
-
-
-class RequestReceived(Event, tag=31):
-    """The sender's request with this number takes effect, by the events that follow."""
-
-    sender: int
-    number: int
-
-
-class RequestsDelivered(Event, tag=32):
-    """The receiver has recorded all requests up to this number."""
-
-    receiver: int
-    number: int
-
-
-class RemoteSubscribed(Event, tag=33):
-    """An instance on another partition waits for a message that belongs to this one."""
-
-    subscription: Subscribe
-
-
-class RemoteUnsubscribed(Event, tag=34):
-    """That instance gets no further messages."""
-
-    key: int
-    name: str
-    correlation_key: str
-
-
-class MessageReturned(Event, tag=35):
-    """The instance of this process did not take the message after all."""
-
-    key: int
-    process_id: str
-
-
-# Only data of format 3 or later has the following events.
-
-
-class FormatRaised(Event, tag=36):
-    """The data now needs a release that reads this format. An earlier one stops here, before it misreads a model."""
-
-    format: int
-
-
-class ResourceDeployed(Event, tag=37):
-    """A version of a DMN file or a form. Its key is higher than those of its decisions."""
-
-    resource: AddResource
-
-
 # Only data of format 4 or later has the following events.
 
 
@@ -397,52 +332,6 @@ class ConditionScheduled(Event, tag=40):
 
 
 # Only data of format 5 or later has the following events.
-
-
-class ControlsChanged(Event, tag=41):
-    """A process was paused or resumed, or a limit has changed. These are all controls."""
-
-    controls: Controls
-
-
-class LogPurged(Event, tag=42):
-    """Data was erased, and is to leave the log. Without `padding`, every replica takes a snapshot."""
-
-    padding: bytes
-
-
-class SignalPostponed(Event, tag=43):
-    """A signal has too many receivers on disk, or follows one that has.
-
-    It is owed to the subscriptions with the keys in this range. `until` is 0 while it waits for earlier signals.
-    Those may lead to subscriptions beyond `last_key`, but not in later trees, nor in the tree that is its `thrower`.
-    """
-
-    signal: DeliverSignal
-    after: int
-    until: int
-    last_key: int
-    thrower: int
-
-
-class SignalContinued(Event, tag=44):
-    """The first postponed signal has reached the subscriptions up to the key `after`."""
-
-    after: int
-    until: int
-
-
-class PartitionAdded(Event, tag=45):
-    """The cluster has this partition, and all below it. The first one owes it everything that is deployed."""
-
-    partition: int
-    last_key: int
-
-
-class SealChanged(Event, tag=46):
-    """The partition was sealed, or its seal was lifted."""
-
-    seal: Seal
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -16,10 +16,11 @@ CONDITIONS_FORMAT: Final = 4
 CONTROLS_FORMAT: Final = 5
 LATEST_FORMAT: Final = CONTROLS_FORMAT
 
-_NEEDS: Final = {
-    DECISIONS_FORMAT: "Decisions, forms and cron timers need release 1.2.0",
-    CONDITIONS_FORMAT: "Conditional events, ad hoc subprocesses and changes to user tasks need release 1.3.0",
-    CONTROLS_FORMAT: "Paused processes and changed limits need release 1.7.0",
+# Each format's first release, and the features that a refusal names by default.
+_RELEASES: Final = {
+    DECISIONS_FORMAT: ("1.2.0", "Decisions, forms and cron timers"),
+    CONDITIONS_FORMAT: ("1.3.0", "Conditional events, ad hoc subprocesses and changes to user tasks"),
+    CONTROLS_FORMAT: ("1.7.0", "Paused processes and changed limits"),
 }
 
 
@@ -29,8 +30,10 @@ class _Emitter(Protocol):
     def emit(self, event: Event) -> None: ...
 
 
-def require_format(tokens: _Emitter, needed: int, max_format: int) -> None:
+def require_format(tokens: _Emitter, needed: int, max_format: int, feature: str = "") -> None:
     """Raise the data's format if it is lower. `max_format` is the highest one that all nodes read.
+
+    `feature` is a plural for the refusal, such as "Idempotency keys".
 
     Raises:
         CommandRejected: a node could not read the data any more.
@@ -38,6 +41,7 @@ def require_format(tokens: _Emitter, needed: int, max_format: int) -> None:
     if tokens.state.format >= needed:
         return
     if max_format < needed:
-        reason = f"{_NEEDS[needed]} on all nodes. Try again after the upgrade."
+        release, features = _RELEASES[needed]
+        reason = f"{feature or features} need release {release} on all nodes. Try again after the upgrade."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
     tokens.emit(FormatRaised(needed))

@@ -90,7 +90,7 @@ class ElementInstance:
         is_compensating: a completed activity that is active again, to be undone.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.tracing`.
-        business_id: what the client has named a top-level instance.
+        business_id, tags: what the client has named a top-level instance.
         child_index: what `group_children` has found among many.
         open_joins: for a gateway and a flow, the keys of instances that `core.joins` has found without its token.
     """
@@ -120,6 +120,7 @@ class ElementInstance:
     correlation_key = _RareField("")
     traceparent = _RareField("")
     business_id = _RareField("")
+    tags = _RareField[tuple[str, ...]](())
     open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
     child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
 

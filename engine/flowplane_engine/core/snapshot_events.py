@@ -34,7 +34,14 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
 def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
     if row.element == _PROCESS_INDEX:
         yield e.InstanceStarted(
-            row.key, row.process_key, row.parent_key, now, row.correlation_key, row.traceparent, row.business_id
+            row.key,
+            row.process_key,
+            row.parent_key,
+            now,
+            row.correlation_key,
+            row.traceparent,
+            row.business_id,
+            row.tags,
         )
     else:
         yield e.ElementEntered(row.key, row.parent_key, row.element, row.position)

@@ -65,6 +65,7 @@ class InstanceRow(_Row):
     kept_in: int = 0
     traceparent: str = ""
     business_id: str = ""
+    tags: tuple[str, ...] = ()
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

@@ -212,8 +212,8 @@ class State(WaitTables):
         instance = self._add_instance(event.key, process.root, parent)
         if event.traceparent:
             instance.traceparent = event.traceparent
-        if event.business_id:
-            instance.business_id = event.business_id
+        if event.business_id or event.tags:
+            instance.business_id, instance.tags = event.business_id, event.tags
         if event.correlation_key:
             instance.correlation_key = event.correlation_key
             self.locked_keys[process.id, event.correlation_key] = event.key

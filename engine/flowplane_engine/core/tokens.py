@@ -140,11 +140,14 @@ class Tokens:
         correlation_key: str = "",
         traceparent: str = "",
         business_id: str = "",
+        tags: tuple[str, ...] = (),
     ) -> ElementInstance:
         """Start a process instance, without a token in it."""
         state = self.state
         key = state.next_key()
-        self.emit(InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent, business_id))
+        self.emit(
+            InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent, business_id, tags)
+        )
         if variables != NO_VARIABLES:
             self.write(key, variables)
         return state.instances[key]

@@ -96,6 +96,7 @@ class Decision:
     required: list[Decision] = field(default_factory=list)
     key: int = 0
     version: int = 0
+    version_tag: str = ""
 
 
 @dataclass(slots=True, eq=False, repr=False)

@@ -60,6 +60,8 @@ class _Reader:
         file = DecisionFile(document.attribute(root, "id"), document.attribute(root, "name"), xml)
         elements = _children(root, "decision")
         file.decisions = [self._read_decision(element, file) for element in elements]
+        for decision, element in zip(file.decisions, elements, strict=True):
+            decision.version_tag = document.read_version_tag(element)
         if not file.id:
             self._problems.add_message("The file's definitions have no id.")
         if not file.decisions:
