@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.event_base import Event as Event
 from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
 
@@ -139,6 +140,8 @@ class JobCreated(Event, tag=10):
     type: str
     retries: int
     headers: bytes = b""
+    kind: JobKind = JobKind.BPMN_ELEMENT
+    listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
 
 
 class JobActivated(Event, tag=11):

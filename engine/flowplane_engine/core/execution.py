@@ -6,33 +6,27 @@ incident and is retried once that is resolved.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
-
-import msgspec
 
 from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core import variables as documents
-from flowplane_engine.core.ad_hoc import list_results
 from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, merge
 from flowplane_engine.core.events import (
     CompensationStarted,
-    Exit,
     IncidentReason,
     JobCreated,
-    LoopEnded,
     Step,
     StepPostponed,
 )
+from flowplane_engine.core.finishing import Finisher
 from flowplane_engine.core.instances import PostponedStep
-from flowplane_engine.core.joins import finish_complete_join, take_flow
+from flowplane_engine.core.joins import finish_complete_join
 from flowplane_engine.core.limits import (
     MAX_CALL_DEPTH,
     MAX_EFFORT,
     MAX_STEPS,
-    MAX_TOKENS_IN_A_SCOPE,
     MAX_WRITTEN_BYTES,
     PAUSE_MS,
     require_room,
@@ -42,13 +36,12 @@ from flowplane_engine.core.mappings import apply_mappings, read_retries
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.user_tasks import prepare_headers
 from flowplane_engine.dmn.evaluation import evaluate
-from flowplane_engine.feel import Context, EvaluationError, as_text, decode_json, encode_json
+from flowplane_engine.feel import Context, EvaluationError, as_text, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from typing import Any
 
-    from flowplane_engine.bpmn.graph import Element, SequenceFlow
+    from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.conditions import Conditions
@@ -78,6 +71,7 @@ class Execution:
         self._conditions = conditions
         self._ad_hoc = ad_hoc
         self._loops = Loops(tokens)
+        self._finish = Finisher(tokens, self._loops, ad_hoc).finish
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
         self._effort = 0.0
@@ -356,102 +350,6 @@ class Execution:
             self._tokens.enter(instance, handler)
         else:
             self._reactivate(instance, [instance], "")
-
-    # Finish ---------------------------------------------------------------------------------------------------------
-
-    def _finish(self, instance: ElementInstance) -> None:
-        if instance.child_count:
-            # An event subprocess has begun since this step was queued. The step comes again when that ends.
-            return
-        tokens, element, parent = self._tokens, instance.element, instance.parent
-        flows: Sequence[SequenceFlow] = ()
-        ends_loop = False
-        if parent is not None and not instance.is_compensating:
-            results = self._evaluate_outputs(instance, element)
-            if parent.element.body is element:
-                if parent.element.loop is not None:
-                    ends_loop = self._loops.collect(parent, instance, results)
-                else:
-                    self._ad_hoc.collect(parent, instance)
-            flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
-            if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
-                reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
-                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
-            if results:
-                document = encode_json(results)
-                require_room(self._tokens, parent, document)
-                tokens.distribute(parent, document)
-        is_kept = (
-            (element.compensation_handler is not None or bool(instance.kept))
-            and element.scope is not None
-            and not instance.is_compensating
-        )
-        tokens.leave(instance, Exit.KEPT if is_kept else Exit.COMPLETED)
-        if parent is None:
-            return
-        for flow in flows:
-            take_flow(tokens, parent, flow)
-        if element.scope is None:
-            self._return_from_call(parent, instance)
-        elif ends_loop:
-            tokens.emit(LoopEnded(parent.key))
-            for sibling in parent.children:
-                tokens.terminate(sibling)
-            self._finish_next(parent)
-        elif parent.element.ad_hoc is not None and not parent.is_compensating:
-            self._ad_hoc.continue_after(parent, element)
-        elif not parent.child_count or instance.is_compensating:
-            tokens.steps.append((parent, Step.CONTINUE))
-
-    def _evaluate_outputs(self, instance: ElementInstance, element: Element) -> dict[str, Any]:
-        results: dict[str, Any] = {}
-        if element.outputs:
-            results = apply_mappings(
-                element.outputs, self._tokens.context_of(instance), partial(self._read_target, instance)
-            )
-        if element.loop is not None and element.loop.results_name and instance.loop is not None:
-            results[element.loop.results_name] = [msgspec.Raw(result) for result in instance.loop.results]
-        elif element.ad_hoc is not None and element.body is not None and element.ad_hoc.results_name:
-            results.setdefault(element.ad_hoc.results_name, list_results(instance))
-        return results
-
-    def _read_target(self, instance: ElementInstance, name: str) -> Any:
-        """Return a variable as the scope has it that receives an instance's output."""
-        parent = instance.parent
-        assert parent is not None
-        if parent.element.body is instance.element and (loop := parent.element.loop) is not None:
-            # These two stay with the item. A task's result of the same name has replaced the item's variable.
-            if name == loop.item_name and parent.loop is not None and instance.element.behavior is not Behavior.SCOPE:
-                return decode_json(parent.loop.items[instance.position])
-            if name in (loop.item_name, loop.own_result_name):
-                return self._tokens.context_of(instance).variables.get(name)
-        return self._tokens.context_of(parent).variables.get(name)
-
-    def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
-        call = caller.element.call
-        returns = call is not None and (call.returns_all_variables or bool(caller.element.outputs))
-        self._tokens.complete(caller, called.variables if returns else NO_VARIABLES)
-
-    def _choose_flows(self, instance: ElementInstance, results: dict[str, Any]) -> Sequence[SequenceFlow]:
-        """Return the flows whose condition holds, else the default flow."""
-        element = instance.element
-        context = self._tokens.context_of(instance)
-        if results:
-            context.variables = {**context.variables, **decode_json(encode_json(results))}
-        chosen = []
-        for flow in element.outgoing:
-            if flow is element.default_flow:
-                continue
-            if flow.condition is None or flow.condition.evaluate(context, "boolean"):
-                chosen.append(flow)
-                if element.is_exclusive:
-                    break
-        if chosen:
-            return chosen
-        if element.default_flow is None:
-            reason = f"No condition of the flows out of {element.id!r} is true, and none is the default."
-            raise CannotContinue(IncidentReason.NO_MATCHING_FLOW, reason)
-        return [element.default_flow]
 
 
 def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:

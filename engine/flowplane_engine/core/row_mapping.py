@@ -55,7 +55,16 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
     match wait:
         case Job():
             return rows.JobRow(
-                key, owner_key, wait.type, wait.retries, wait.due, wait.is_active, wait.is_blocked, wait.own_headers
+                key,
+                owner_key,
+                wait.type,
+                wait.retries,
+                wait.due,
+                wait.is_active,
+                wait.is_blocked,
+                wait.own_headers,
+                wait.kind,
+                wait.listener_event,
             )
         case Timer():
             return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
@@ -118,7 +127,7 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
     """Return a wait, which is not attached to its owner yet."""
     match row:
         case rows.JobRow():
-            job = Job(row.key, owner, row.type, row.retries, row.headers)
+            job = Job(row.key, owner, row.type, row.retries, row.headers, row.job_kind, row.listener_event)
             job.is_active, job.is_blocked, job.due = row.is_active, row.is_blocked, row.due
             return job
         case rows.TimerRow():

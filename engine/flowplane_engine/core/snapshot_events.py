@@ -58,7 +58,9 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
 def _list_wait_events(row: rows.WaitRow) -> Iterator[e.Event]:
     match row:
         case rows.JobRow():
-            yield e.JobCreated(row.key, row.owner_key, row.type, row.retries, row.headers)
+            yield e.JobCreated(
+                row.key, row.owner_key, row.type, row.retries, row.headers, row.job_kind, row.listener_event
+            )
             if row.is_active:
                 yield e.JobActivated(row.key, row.due)
             elif row.is_blocked or row.due:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, BinaryIO, TypeAlias, TypeVar, cast
 import msgspec
 from msgspec.structs import astuple
 
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
@@ -79,6 +80,8 @@ class JobRow(_Row, tag_field="kind", tag=1):
     is_active: bool = False
     is_blocked: bool = False
     headers: bytes = b""
+    job_kind: JobKind = JobKind.BPMN_ELEMENT
+    listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
 
 
 class TimerRow(_Row, tag_field="kind", tag=2):

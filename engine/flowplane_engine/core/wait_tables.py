@@ -115,7 +115,8 @@ class WaitTables:
                         del self.condition_subscriptions[scope.key]
 
     def _create_job(self, event: e.JobCreated) -> None:
-        job = Job(event.key, self.instances[event.owner_key], event.type, event.retries, event.headers)
+        owner = self.instances[event.owner_key]
+        job = Job(event.key, owner, event.type, event.retries, event.headers, event.kind, event.listener_event)
         self.add_wait(job)
         self._offer_job(job)
         if job.type == NATIVE_USER_TASK_TYPE:
