@@ -77,6 +77,15 @@ def test_text_from_the_view_is_escaped_and_never_cached(user, view, view_engine)
         assert (MARKUP in text, MARKUP in unescape(text), "As of" in text) == (False, True, True), path
 
 
+def test_the_process_page_shows_the_models_warnings(user, view, view_engine):
+    process_id = unique("orders")
+    model = MODEL.format(process_id=process_id, revision=1).replace(f'type="{process_id}"', 'type="io.camunda:&lt;b>"')
+    view_engine.command("deployments", files={"resources": ("model.bpmn", model)})
+    assert (
+        "uses the connector &#x27;io.camunda:&lt;b&gt;" in user.get(f"{view}/processes/{process_id}").content.decode()
+    )
+
+
 def test_pages_show_nothing_from_a_gap_as_a_fact(user, view, view_engine, process):
     key = view_engine.start(process)
     view_engine.fail_job(process)

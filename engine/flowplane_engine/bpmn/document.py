@@ -18,8 +18,10 @@ XmlElement = Any
 
 BPMN = "{http://www.omg.org/spec/BPMN/20100524/MODEL}"
 ZEEBE = "{http://camunda.org/schema/zeebe/1.0}"
-_OTHER_PRODUCTS = {
+OTHER_PRODUCTS = {
     "http://camunda.org/schema/1.0/bpmn": "Camunda 7",
+    "http://operaton.org/schema/1.0/bpmn": "Operaton",
+    "http://cibseven.org/schema/1.0/bpmn": "CIB seven",
     "http://flowable.org/bpmn": "Flowable",
     "http://activiti.org/bpmn": "Activiti",
 }
@@ -89,10 +91,10 @@ def _detect_encoding(xml: bytes) -> tuple[bytes, str | None]:
 
 def find_other_product(root: XmlElement) -> str:
     """Return the product that a file targets if it has no settings for this engine, or ""."""
-    namespaces = set(root.nsmap.values())
-    if ZEEBE.strip("{}") in namespaces:
+    if ZEEBE.strip("{}") in root.nsmap.values():
         return ""
-    return next((name for namespace, name in _OTHER_PRODUCTS.items() if namespace in namespaces), "")
+    namespaces = {namespace for _, (_, namespace) in etree.iterwalk(root, events=("start-ns",))}
+    return next((name for namespace, name in OTHER_PRODUCTS.items() if namespace in namespaces), "")
 
 
 def kind(xml: XmlElement) -> str:

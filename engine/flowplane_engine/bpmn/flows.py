@@ -8,6 +8,7 @@ from flowplane_engine.bpmn import document, events
 from flowplane_engine.bpmn.elements import ACTIVITIES
 from flowplane_engine.bpmn.graph import SequenceFlow
 from flowplane_engine.bpmn.problems import name_element, shorten
+from flowplane_engine.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
@@ -53,9 +54,13 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
     flow_id, default_id = document.attribute(xml, "id"), document.reference(source_xml, "default")
     if flow_id and flow_id == default_id:
         source.default_flow = flow
-        return
     condition = document.child(xml, "conditionExpression")
-    if condition is not None and document.text(condition) and document.kind(source_xml) not in _WITHOUT_CONDITIONS:
+    if condition is None or not document.text(condition):
+        return
+    if flow is source.default_flow or document.kind(source_xml) in _WITHOUT_CONDITIONS:
+        place = "on a default flow" if flow is source.default_flow else f"after the {name_element(source_xml)}"
+        draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, f"has a condition, which is ignored {place}")
+    else:
         flow.condition = draft.source.read_expression(xml, "a condition", document.text(condition))
 
 

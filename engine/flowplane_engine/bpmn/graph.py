@@ -22,6 +22,7 @@ from enum import Enum
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.feel import Expression
 
 
@@ -259,6 +260,7 @@ class Process:
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
         start_form_id: the form that its start event without a trigger links.
+        warnings: what it asks for that will not be done; only while it is being deployed.
         resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
@@ -275,6 +277,7 @@ class Process:
     name: str = ""
     version_tag: str = ""
     start_form_id: str = ""
+    warnings: list[ModelWarning] = field(default_factory=list)
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
 

@@ -16,6 +16,7 @@ from flowplane_engine.bpmn.draft import Draft
 from flowplane_engine.bpmn.elements import read_process
 from flowplane_engine.bpmn.flows import connect_elements
 from flowplane_engine.bpmn.graph import Process
+from flowplane_engine.bpmn.ignored import check_process, check_surroundings
 from flowplane_engine.bpmn.problems import ModelError
 from flowplane_engine.bpmn.routes import complete_graph
 from flowplane_engine.bpmn.source import Source
@@ -24,8 +25,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.bpmn.document import XmlElement
+    from flowplane_engine.bpmn.warnings import ModelWarning
 
-__all__ = ["MAX_BYTES", "ModelError", "parse_new_file", "read_processes", "restore_process"]
+__all__ = ["MAX_BYTES", "ModelError", "find_warnings", "parse_new_file", "read_processes", "restore_process"]
 
 MAX_BYTES = 4 * 1024 * 1024
 
@@ -54,12 +56,23 @@ def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
         source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
     check_size(source, executable)
     check_ids(source, executable)
-    drafts = [_read(source, node, Process(document.attribute(node, "id"), 0, 0, xml)) for node in executable]
+    drafts = [_read_with_warnings(source, node, xml) for node in executable]
     for draft in drafts:
         check_graph(draft)
         check_joins(draft)
     source.problems.check()
+    check_surroundings(source, executable)
+    drafts[-1].process.warnings += source.warnings.take()
     return [draft.process for draft in drafts]
+
+
+def find_warnings(xml: bytes, process_id: str) -> list[ModelWarning]:
+    """Return the warnings about a process that was deployed before, also by an earlier release, and about its file."""
+    source = Source(document.parse_xml(xml), is_new=False)
+    node = next(it for it in source.processes if document.attribute(it, "id") == process_id)
+    own = _read_with_warnings(source, node, xml).process.warnings
+    check_surroundings(source, _find_executable(source.processes))
+    return own + source.warnings.take()
 
 
 def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key: int, version: int) -> Process:
@@ -74,6 +87,13 @@ def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key
             process = Process(process_id, key, version, xml, element_ids=list(element_ids))
             return _read(source, process_xml, process).process
     raise LookupError(f"there is no process {process_id!r} in its file")
+
+
+def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
+    draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
+    check_process(source.warnings, node)
+    draft.process.warnings = source.warnings.take()
+    return draft
 
 
 def _read(source: Source, xml: XmlElement, process: Process) -> Draft:

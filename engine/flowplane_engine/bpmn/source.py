@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.problems import Problems, shorten
+from flowplane_engine.bpmn.warnings import Warnings
 from flowplane_engine.feel import Expression
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ class Source:
         product = document.find_other_product(root)
         hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
         self.problems = Problems(hint if product else "")
+        # Those of the process that is being read.
+        self.warnings = Warnings()
         self.processes = list(document.children(root, "process"))
         # Messages, signals, errors and similar definitions are siblings of the processes that use them.
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}

@@ -27,6 +27,7 @@ from flowplane_engine.feel import Context, EvaluationError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.requests import AddResource
     from flowplane_engine.core.tokens import Tokens
@@ -43,6 +44,7 @@ class Deployed:
 
     model: Process | DecisionFile | AddForm
     resource_name: str
+    warnings: Sequence[ModelWarning] = ()
 
 
 class Deployments:
@@ -76,7 +78,7 @@ class Deployments:
                 self._install(name, model, waits[model.id])
             else:
                 self._install_resource(model)
-        return [Deployed(self._find_latest(model), name) for name, model in read]
+        return [Deployed(self._find_latest(model), name, model.warnings) for name, model in read]
 
     def _find_latest(self, model: Model) -> Process | DecisionFile | AddForm:
         match model:

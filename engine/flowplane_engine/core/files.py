@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.bpmn.graph import Process
+    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.dmn.model import DecisionFile
 
 
@@ -23,6 +24,7 @@ class Form:
 
     id: str
     content: bytes
+    warnings: Sequence[ModelWarning] = field(default=(), kw_only=True)
 
 
 def read_models(name: str, content: bytes) -> Sequence[Process | DecisionFile | Form]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.feel import Expression
 
 if TYPE_CHECKING:
+    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.feel import UnaryTests
 
 
@@ -107,5 +108,6 @@ class DecisionFile:
     name: str
     xml: bytes
     decisions: list[Decision] = field(default_factory=list)
+    warnings: list[ModelWarning] = field(default_factory=list)
     key: int = 0
     version: int = 0

@@ -8,6 +8,7 @@ from flowplane_engine.bpmn.graph import Process
 from flowplane_engine.core.requests import AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
 from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.gateway.warnings import attach_warnings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -27,17 +28,21 @@ class DeploymentCalls:
         """Deploy files atomically."""
         check_tenant(request.tenantId)
         deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
-        return gateway.DeployResourceResponse(
+        response = gateway.DeployResourceResponse(
             key=_key_of(deployed),
             deployments=[description for item in deployed for description in _describe(item)],
             tenantId=DEFAULT_TENANT,
         )
+        attach_warnings(response, deployed)
+        return response
 
     async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
         """Deploy files by the older call, which knows processes only."""
         deployed = await self._deploy([(process.name, process.definition) for process in request.processes])
         processes = [_describe_process(it.model, it.resource_name) for it in deployed if isinstance(it.model, Process)]
-        return gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
+        response = gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
+        attach_warnings(response, deployed)
+        return response
 
     async def _deploy(self, files: Sequence[tuple[str, bytes]]) -> list[Deployed]:
         if not files:

@@ -12,6 +12,7 @@ from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, g
 from flowplane_engine.gateway.routed_jobs import RoutedJobCalls
 from flowplane_engine.gateway.routing import Router
 from flowplane_engine.gateway.statuses import with_statuses, with_statuses_in_stream
+from flowplane_engine.gateway.warnings import take_warning_metadata
 from flowplane_engine.rpc import Method, RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ def methods(
             handler=with_statuses_in_stream(handler) if method.server_streaming else with_statuses(handler),
             is_streaming=method.server_streaming,
             authorize=authorize,
+            take_metadata=take_warning_metadata if method.name.startswith("Deploy") else None,
         )
     check, watch = (path_of(HEALTH_SERVICE.methods_by_name[name]) for name in ("Check", "Watch"))
     # Probes have no token.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.reader import find_warnings
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries import parameters, schemas
@@ -33,6 +35,9 @@ FROM steps s WHERE process_id = ? AND definition = ? AND role NOT IN ('process',
 _PACE: Final = """
 SELECT sum(log_sum) / sum(count) FROM steps s CROSS JOIN pace ON step = s.id
 WHERE s.process_id = ?1 AND s.element_id = ?1 AND slot >= ?2"""
+
+# An open page asks every few seconds.
+_find_warnings = lru_cache(maxsize=4)(find_warnings)
 
 route = Router[ViewRequest]()
 
@@ -96,4 +101,10 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
         "started_by_hour": _count_starts(request).get(process_id, [0] * _HOURS),
         "elements": elements,
         "versions": sorted(versions, key=lambda it: it["version"], reverse=True),
+        "warnings": _list_warnings(request, key),
     }
+
+
+def _list_warnings(request: ViewRequest, key: int) -> list[schemas.ProcessWarning]:
+    model = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (key,)).fetchone()
+    return [{"element_id": it.element_id, "code": it.code, "message": it.message} for it in _find_warnings(*model)]

@@ -56,11 +56,20 @@ class ProcessElement(TypedDict):
     incident_count: int
 
 
+class ProcessWarning(TypedDict):
+    """Something that the model asks for, and that the engine does not do."""
+
+    element_id: str
+    code: str
+    message: str
+
+
 class ProcessDetail(_ProcessFigures):
     """One version of a process, with the list of all."""
 
     elements: dict[str, ProcessElement]
     versions: list[Version]
+    warnings: NotRequired[list[ProcessWarning]]
 
 
 class Minutes(TypedDict):

@@ -11,6 +11,7 @@ from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.methods import MISSING_FEATURES
 from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.gateway.warnings import take_warnings
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import HttpResponse
 
@@ -34,10 +35,12 @@ async def _deploy(request: RestRequest) -> dict[str, Any]:
         else:
             raise invalid_argument(f"The part {part.name!r} is unknown. {_HOW_TO_SEND}")
     response: gateway.DeployResourceResponse = await request.call("DeployResource", deployment)
+    warnings = take_warnings(response)
     return {
         "deploymentKey": str(response.key),
         "tenantId": DEFAULT_TENANT,
         "deployments": [_NO_MODELS | _describe(item) for item in response.deployments],
+        **({"warnings": warnings} if warnings else {}),
     }
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from flowplane_engine.rpc.call import Call
-from flowplane_engine.rpc.headers import encode_http_response
+from flowplane_engine.rpc.headers import RESPONSE_HEADERS, encode_fields, encode_http_response
 from flowplane_engine.rpc.messages import parse_request
 from flowplane_engine.rpc.sender import Sender
 from flowplane_engine.rpc.status import RpcError, RpcStatus
@@ -37,9 +37,12 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
         await _send_responses(call, sender, method.handler(request))
     else:
         response: Any = await method.handler(request)  # type: ignore[misc]  # not an iterator, as `is_streaming` says
+        metadata = None if method.take_metadata is None else method.take_metadata(response)
         message = response.SerializeToString()
-        if call.has_ended or sender.send_response(call, message):
+        if call.has_ended or (not metadata and sender.send_response(call, message)):
             return
+        if metadata:
+            sender.send_headers(call, RESPONSE_HEADERS + encode_fields(*metadata))
         await sender.send_message(call, message)
     if not call.has_ended:
         sender.send_status(call, RpcStatus.OK)

@@ -18,7 +18,7 @@ class Method:
     handler's task is cancelled.
 
     `authorize` gets the value of the call's authorization header ("" without one) before the request is read, and
-    raises `RpcError` to refuse the call.
+    raises `RpcError` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
     """
 
     request_type: type[Message]
@@ -26,3 +26,4 @@ class Method:
     handler: Callable[[Any], Awaitable[Message]] | Callable[[Any], AsyncIterator[Message]]
     is_streaming: bool = False
     authorize: Callable[[str], None] | None = None
+    take_metadata: Callable[[Message], list[tuple[str, str]]] | None = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.ignored import needs_connector_worker
 from flowplane_engine.projection.aggregates import PRESENCE_MS
 from flowplane_engine.projection.gaps import Gap, find_known_since, list_gaps, overlaps
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS, find_limit, has_paused
@@ -37,26 +38,32 @@ def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Base
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
     gaps = list_gaps(database, "history")
     for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
-        if now - since < MIN_WAIT_MS or database.execute(_IS_BUSY, (job_type, now)).fetchone():
+        is_new, is_connector = now - since < MIN_WAIT_MS, needs_connector_worker(job_type)
+        if (is_new and not is_connector) or database.execute(_IS_BUSY, (job_type, now)).fetchone():
             continue
         query = f"SELECT since, until FROM presence WHERE job_type = ? ORDER BY since DESC LIMIT {_MAX_PERIODS}"
         periods = database.execute(query, (job_type,)).fetchall()[::-1]
         if periods:
             # The worker may have stayed until the end of a gap.
             periods[-1] = periods[-1][0], max(periods[-1][1], find_known_since(gaps))
-        if periods and periods[-1][1] >= now - PRESENCE_MS:
+        if periods and (is_new or periods[-1][1] >= now - PRESENCE_MS):
             continue
         place = find_place(database, process_id, element_id)
         baseline = baselines.find(place, now)
         is_job_late = baseline is not None and since < baseline.find_cutoff(now, baseline.limit)
-        if is_job_late or (_is_absence_unusual(periods, now, gaps) if periods else now - since > _FIRST_WORKER_MS):
+        # Nobody is about to start a worker for what they expect the platform to do.
+        is_first_overdue = is_connector or now - since > _FIRST_WORKER_MS
+        if is_job_late or (_is_absence_unusual(periods, now, gaps) if periods else is_first_overdue):
             tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)
             last = f"for {describe_duration(now - periods[-1][1])}" if periods else "lately" if gaps else "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
             idle = [] if periods else database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
-            if similar := find_similar_name(job_type, (it for (it,) in idle)):
+            if is_connector:
+                explanation += " It belongs to a connector that is not built in."
+                advice = "This connector needs a worker: start a connector runtime, or your own worker for its type."
+            elif similar := find_similar_name(job_type, (it for (it,) in idle)):
                 explanation += f" A connected worker asks for the similar type “{similar[:100]}”."
                 advice = "If that worker is meant, use the same job type in it and in the model. Otherwise start one."
             summary = f"No worker for “{job_type}”"

@@ -164,6 +164,10 @@ def test_an_instance_is_migrated_and_its_token_moved(client, deploy):
     assert (job.process_definition_version, job.variables.to_dict()) == (2, {"moved": True})
 
 
+def test_it_accepts_a_deployment_with_warnings(deploy):
+    assert deploy("sdk-warned", service_task("tell", "io.camunda:slack:1")).processes
+
+
 def test_a_decision_is_deployed_and_evaluated(client, deploy):
     (decision,) = deploy("sdk-deciding", end(), **{"discount.dmn": DISCOUNT}).decisions
 

@@ -34,6 +34,16 @@ def test_a_worker_that_has_left_is_missed_until_it_returns():
     assert scenario.stalls() == []
 
 
+def test_a_connector_without_a_worker_is_reported_at_once():
+    scenario = ViewScenario(process(start(), service_task("tell", "io.camunda:slack:1"), end()))
+    scenario.start()
+    (stall,) = scenario.ask("stalls")["items"]
+    assert stall["advice"].startswith("This connector needs a worker")
+    assert [it["code"] for it in scenario.ask("processes/process")["warnings"]] == ["NEEDS_WORKER"]
+    scenario.see_worker("io.camunda:slack:1", seconds=1)
+    assert scenario.stalls() == []
+
+
 def test_with_a_connected_worker_the_same_wait_is_a_long_one():
     scenario = ViewScenario(PAYMENT)
     run_for_a_while(scenario)
