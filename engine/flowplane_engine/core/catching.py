@@ -193,8 +193,7 @@ class EventCatcher:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
         if room.refusal or room.is_tight:
             receivers = self._list_everywhere(name)
-            is_awaited = any(any(it.pages.list_entries("signals", name)) for it in (self._state, *room.list_others()))
-            if not is_awaited and all(map(_is_start, receivers)):
+            if self._only_starts(name, receivers):
                 room.check_new_work()
                 self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
             adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
@@ -206,14 +205,25 @@ class EventCatcher:
         """Deliver an element's signal on all partitions.
 
         Raises:
-            CannotContinue: the variables are too large for this partition's subscribers. None receives the signal.
+            CannotContinue: there is no room for its variables, or for what it starts. None receives the signal.
             StepHeld: it has led to itself too often.
         """
         subscriptions = self._list_subscriptions(name)
         if excess := find_excess(instance.variables, len(subscriptions or ())):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
-        starts = sum(map(_is_start, self._list_everywhere(name)))
+        receivers = self._list_everywhere(name)
+        if self._tokens.budgets.room.is_tight and self._only_starts(name, receivers):
+            try:
+                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
+            except CommandRejected as rejection:
+                raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
+        starts = sum(map(_is_start, receivers))
         self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts), instance.root.key)
+
+    def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
+        """Return whether no running instance waits for a signal, in memory or on disk."""
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return all(map(_is_start, receivers)) and not any(any(it.pages.list_entries("signals", name)) for it in states)
 
     def _list_everywhere(self, name: str) -> list[SignalSubscription]:
         states = self._state, *self._tokens.budgets.room.list_others()

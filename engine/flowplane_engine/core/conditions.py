@@ -88,11 +88,12 @@ class Conditions:
         """Start an instance for each conditional start event whose condition holds.
 
         Raises:
-            CommandRejected: that is too much work for one command.
+            CommandRejected: that is too much work for one command, or there is no room.
         """
         starts = self._find_starts(processes, variables)
         if excess := find_excess(variables, len(starts)):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The evaluation of conditions {excess}")
+        self._tokens.budgets.check_start(*(start.process.id for start in starts))
         return [self._catcher.start_instance(start, variables) for start in starts]
 
     def _find_starts(self, processes: Iterable[Process], variables: bytes) -> list[Element]:

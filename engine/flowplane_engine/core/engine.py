@@ -34,7 +34,7 @@ from flowplane_engine.core.limits import (
     start_slice,
 )
 from flowplane_engine.core.messages import Correlation
-from flowplane_engine.core.modification import Modification, check_can_end, find_element_instance
+from flowplane_engine.core.modification import Modification, check_can_end, find_element, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.seal import Seal
 from flowplane_engine.core.tokens import FinishedInstance
@@ -107,8 +107,13 @@ class Engine(EngineBase):
         traceparent: str = "",
         business_id: str = "",
         tags: tuple[str, ...] = (),
+        ends_after: tuple[str, ...] = (),
+        fingerprint: bytes = b"",
     ) -> ElementInstance:
-        """Start an instance, at its start event or at the elements named. `traceparent` is the caller's."""
+        """Start an instance, at its start event or at the elements named. `traceparent` is the caller's.
+
+        With a `fingerprint`, first ask `State.start_keys` whether this is a repeat, which needs no command.
+        """
         process = self._deployments.find_process(process_id, version, process_key)
         if process.root.start is None and not start_at:
             raise CommandRejected(
@@ -118,8 +123,23 @@ class Engine(EngineBase):
             )
         self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
+        room = self._tokens.budgets.room
+        if fingerprint:
+            self.state.start_keys.check_room(self.state.now, room.memory_bytes, self.state.message_partitions)
+        if ends_after:
+            for element_id in ends_after:
+                find_element(process, element_id)
+            require_format(self._tokens, CONTROLS_FORMAT, room.find_common_format(), "Runtime instructions")
         traceparent = self._tokens.choose_traceparent(variables, traceparent)
-        instance = self._tokens.start(process, variables, traceparent=traceparent, business_id=business_id, tags=tags)
+        instance = self._tokens.start(
+            process,
+            variables,
+            traceparent=traceparent,
+            business_id=business_id,
+            tags=tags,
+            ends_after=ends_after,
+            fingerprint=fingerprint,
+        )
         if paths:
             self._tokens.steps.append((instance, Step.BEGIN))
         else:

@@ -67,6 +67,7 @@ class InstanceStarted(Event, tag=2):
 
     A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
     `traceparent`, see `core.tracing`. Releases before 1.7.0 skip `business_id` and `tags`, which need no format.
+    Nor does the `fingerprint` (`core.start_keys`). It is terminated once an element with an id in `ends_after` ends.
     """
 
     key: int
@@ -77,6 +78,8 @@ class InstanceStarted(Event, tag=2):
     traceparent: str = ""
     business_id: str = ""
     tags: tuple[str, ...] = ()
+    ends_after: tuple[str, ...] = ()
+    fingerprint: bytes = b""
 
 
 class ElementEntered(Event, tag=3):

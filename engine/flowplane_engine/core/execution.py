@@ -100,7 +100,10 @@ class Execution:
         budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
         watched_bytes = budgets.begin_run(is_due=is_due)
         while True:
-            while steps or unchecked:
+            while steps or unchecked or tokens.ending:
+                if tokens.ending:
+                    tokens.terminate_ending()
+                    continue
                 if unchecked:
                     done += self._check_conditions(MAX_STEPS - done, last_effort)
                     continue

@@ -73,7 +73,7 @@ class Finisher:
             and not instance.is_compensating
         )
         tokens.leave(instance, Exit.KEPT if is_kept else Exit.COMPLETED)
-        if parent is None:
+        if parent is None or tokens.ending:
             return
         for flow in flows:
             take_flow(tokens, parent, flow)

@@ -118,6 +118,7 @@ class ElementInstance:
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.tracing`.
         business_id, tags: what the client has named a top-level instance.
+        ends_after: the ids of the elements whose end terminates a top-level instance.
         child_index: what `group_children` has found among many.
         open_joins: for a gateway and a flow, the keys of instances that `core.joins` has found without its token.
     """
@@ -147,6 +148,7 @@ class ElementInstance:
     correlation_key = _RareField("")
     traceparent = _RareField("")
     business_id = _RareField("")
+    ends_after = _RareField[tuple[str, ...]](())
     tags = _RareField[tuple[str, ...]](())
     open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
     child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
@@ -201,8 +203,13 @@ class ElementInstance:
     @property
     def size(self) -> int:
         """Roughly the bytes of memory that it takes, without its waits and what is in it."""
-        loop = self.loop if self.rare_fields else None
-        return ELEMENT_BYTES + len(self.document) + (0 if loop is None else loop.size)
+        size = ELEMENT_BYTES + len(self.document)
+        if self.rare_fields:
+            if self.parent is None:
+                size += len(self.business_id) + sum(ITEM_BYTES + len(it) for it in self.tags + self.ends_after)
+            elif (loop := self.loop) is not None:
+                size += loop.size
+        return size
 
     @property
     def children(self) -> list[ElementInstance]:

@@ -78,7 +78,7 @@ class Modifier:
         Raises:
             CommandRejected: there is none, or it cannot be entered from there.
         """
-        element = _find_element(scope.process, element_id)
+        element = find_element(scope.process, element_id)
         path = _list_scopes(element)[::-1]
         if scope not in path:
             raise _invalid(f"The element {element_id!r} is not inside {scope.id!r}.")
@@ -134,7 +134,7 @@ class Modifier:
         def find(name: int | str) -> list[ElementInstance]:
             if isinstance(name, int):
                 return [self._find_by_key(process_instance, name)]
-            if found := by_element.get(_find_element(process_instance.element.process, name)):
+            if found := by_element.get(find_element(process_instance.element.process, name)):
                 return found
             raise CommandRejected(RejectionCode.NOT_FOUND, f"The element {name!r} is not active in this instance.")
 
@@ -157,7 +157,7 @@ class Modifier:
     def _plan_entry(
         self, process_instance: ElementInstance, activation: Activation, source: ElementInstance | None = None
     ) -> _Entry:
-        target = _find_element(process_instance.element.process, activation.element_id)
+        target = find_element(process_instance.element.process, activation.element_id)
         scopes, ancestor = _list_scopes(target), process_instance
         if activation.ancestor_key:
             ancestor = self._find_by_key(process_instance, activation.ancestor_key)
@@ -202,7 +202,8 @@ def check_can_end(process_instance: ElementInstance) -> None:
         )
 
 
-def _find_element(process: Process, element_id: str) -> Element:
+def find_element(process: Process, element_id: str) -> Element:
+    """Return an element within a process. Raises `CommandRejected`."""
     element = process.by_id.get(element_id)
     if element is None or element is process.root:
         raise _invalid(f"The process {process.id!r} has no element {element_id!r}.")

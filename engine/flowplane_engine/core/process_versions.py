@@ -63,6 +63,10 @@ class ProcessVersions(Mapping[int, Process]):
         """Return a version's process id."""
         return self._packed[key].process_id
 
+    def identify(self, key: int) -> tuple[str, int]:
+        """Return a version's process id and number."""
+        return self._packed[key].process_id, self._packed[key].version
+
     def read_row(self, key: int) -> ProcessRow:
         """Return a version as it was added."""
         return replace(self._packed[key], xml=zlib.decompress(self._packed[key].xml))

@@ -52,6 +52,7 @@ def list_memory(state: State) -> rows.Tables:
         state.partitions,
         state.message_partitions,
         state.seal,
+        start_keys=state.start_keys,
     )
 
 
@@ -81,6 +82,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
     state.seal = tables.seal
+    state.start_keys = tables.start_keys
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls)])
     for resource in tables.resources:

@@ -19,6 +19,7 @@ from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.seal import NO_SEAL, Seal
+from flowplane_engine.core.start_keys import StartKeys
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -67,6 +68,7 @@ class InstanceRow(_Row):
     traceparent: str = ""
     business_id: str = ""
     tags: tuple[str, ...] = ()
+    ends_after: tuple[str, ...] = ()
 
 
 class JobRow(_Row, tag_field="kind", tag=1):
@@ -191,6 +193,7 @@ class Tables(_Row):
     partitions: int = 0
     message_partitions: int = 0
     seal: Seal = NO_SEAL
+    start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
 
 
 _encoder = msgspec.msgpack.Encoder()
@@ -230,7 +233,7 @@ def _write_list(values: Iterable[object], file: BinaryIO) -> None:
     file.write(bytes(_LIST_HEAD.size))
     for value in values:
         count += 1
-        if isinstance(value, PartitionRow):
+        if isinstance(value, PartitionRow | StartKeys):
             _write_list(astuple(value), file)
         elif isinstance(value, list | Iterator):
             _write_list(value, file)

@@ -38,6 +38,7 @@ from flowplane_engine.core.process_versions import ProcessVersions
 from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.seal import NO_SEAL
 from flowplane_engine.core.snapshot_rows import ProcessRow
+from flowplane_engine.core.start_keys import FirstStart, StartKeys
 from flowplane_engine.core.topics import Subscriptions
 from flowplane_engine.core.wait_tables import WaitTables
 
@@ -79,6 +80,7 @@ class State(WaitTables):
         self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
+        self.start_keys = StartKeys()
         # For each other partition: the requests for it, and the number of its last request that took effect here.
         self.outboxes = {other: Outbox() for other in range(1, partitions + 1) if other != partition}
         self.received = dict.fromkeys(self.outboxes, 0)
@@ -152,7 +154,7 @@ class State(WaitTables):
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
-            e.ClockSetBack: lambda event: self.due.bring_forward(event.milliseconds),
+            e.ClockSetBack: self._set_clock_back,
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
             e.RequestSent: self._send_request,
@@ -212,8 +214,11 @@ class State(WaitTables):
         instance = self._add_instance(event.key, process.root, parent)
         if event.traceparent:
             instance.traceparent = event.traceparent
-        if event.business_id or event.tags:
-            instance.business_id, instance.tags = event.business_id, event.tags
+        if event.business_id or event.tags or event.ends_after:
+            instance.business_id, instance.tags, instance.ends_after = event.business_id, event.tags, event.ends_after
+            instance.root.tree_size += instance.size - _EMPTY_ELEMENT_BYTES
+        if event.fingerprint:
+            self.start_keys.add(event.fingerprint, FirstStart(event.key, event.process_key), event.started_at)
         if event.correlation_key:
             instance.correlation_key = event.correlation_key
             self.locked_keys[process.id, event.correlation_key] = event.key
@@ -222,9 +227,16 @@ class State(WaitTables):
 
     def _count_start(self, hour: int) -> None:
         counts = self.started_by_hour
-        if hour not in counts and len(counts) >= HOURS_KEPT:
-            del counts[min(counts)]
+        if hour not in counts:
+            self.start_keys.expire(hour * HOUR_MS)
+            if len(counts) >= HOURS_KEPT:
+                del counts[min(counts)]
         counts[hour] = counts.get(hour, 0) + 1
+
+    def _set_clock_back(self, event: e.ClockSetBack) -> None:
+        self.due.bring_forward(event.milliseconds)
+        if self.start_keys.counts:
+            self.start_keys.shift += event.milliseconds
 
     def _enter_element(self, event: e.ElementEntered) -> None:
         parent = self.instances[event.parent_key]

@@ -72,6 +72,8 @@ class Tokens:
         # Subscriptions that may match a message which is kept here, and correlation keys that are free again.
         self.new_subscriptions: deque[MessageSubscription] = deque()
         self.released_keys: deque[tuple[str, str]] = deque()
+        # The instances that a runtime instruction terminates before the next step.
+        self.ending: list[ElementInstance] = []
         self.changes = VariableChanges(state)
         self.budgets = Budgets(state, self.raise_incident)
         self.chains = Chains(state, self.budgets)
@@ -141,12 +143,25 @@ class Tokens:
         traceparent: str = "",
         business_id: str = "",
         tags: tuple[str, ...] = (),
+        ends_after: tuple[str, ...] = (),
+        fingerprint: bytes = b"",
     ) -> ElementInstance:
         """Start a process instance, without a token in it."""
         state = self.state
         key = state.next_key()
         self.emit(
-            InstanceStarted(key, process.key, parent_key, state.now, correlation_key, traceparent, business_id, tags)
+            InstanceStarted(
+                key,
+                process.key,
+                parent_key,
+                state.now,
+                correlation_key,
+                traceparent,
+                business_id,
+                tags,
+                ends_after,
+                fingerprint,
+            )
         )
         if variables != NO_VARIABLES:
             self.write(key, variables)
@@ -180,6 +195,8 @@ class Tokens:
             for wait in instance.waits:
                 self._unsubscribe(wait)
         self.emit(ElementLeft(instance.key, how))
+        if (root := instance.top) is not None and root.rare_fields and instance.element.id in root.ends_after:
+            self._follow_instruction(root, instance)
         if instance.element.scope is None:
             if parent is None:
                 self.budgets.forget(instance)
@@ -191,6 +208,17 @@ class Tokens:
             # Its token may have been the last that such a gateway waited for. Of each, the oldest instance is next.
             oldest = (next(iter(it.items())) for element, it in parent.group_children().items() if element.upstream)
             self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
+
+    def _follow_instruction(self, root: ElementInstance, left: ElementInstance) -> None:
+        """The items of a multi-instance activity have the same id, and so may an element of a called process."""
+        if left.process_instance is root and left.element is root.element.process.by_id.get(left.element.id):
+            self.ending.append(root)
+
+    def terminate_ending(self) -> None:
+        """Do what runtime instructions ask for."""
+        while self.ending:
+            if (root := self.ending.pop()).key in self.state.instances:
+                self.terminate(root)
 
     def terminate(self, instance: ElementInstance, *, ends_scope: bool = False) -> None:
         """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`."""

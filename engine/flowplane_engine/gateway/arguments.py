@@ -91,9 +91,9 @@ def check_tenants(tenant_ids: Iterable[str]) -> None:
 
 
 def refuse_later_field(message: Message, number: int, reason: str) -> None:
-    """Reject a field from a later protocol version, which would otherwise be silently ignored."""
+    """Reject a field from a later protocol version, which would otherwise be silently ignored, unless false."""
     fields = UnknownFieldSet(message)
-    if fields and any(fields[index].field_number == number for index in range(len(fields))):
+    if fields and any(fields[index].field_number == number and fields[index].data != 0 for index in range(len(fields))):
         raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
 
 

@@ -12,6 +12,7 @@ from flowplane_engine.gateway.deployments import DeploymentCalls
 from flowplane_engine.gateway.events import EventCalls
 from flowplane_engine.gateway.instances import InstanceCalls
 from flowplane_engine.gateway.jobs import JobCalls
+from flowplane_engine.gateway.starts import StartCalls
 from flowplane_engine.gateway.user_tasks import UserTaskCalls
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     """Return the handlers that run their commands on this partition."""
     deployments = DeploymentCalls(partition)
     instances = InstanceCalls(partition)
+    starts = StartCalls(partition)
     jobs = JobCalls(partition)
     events = EventCalls(partition)
     definitions = DefinitionCalls(partition)
@@ -33,8 +35,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
         "EvaluateDecision": DecisionCalls(partition).evaluate,
-        "CreateProcessInstance": instances.create,
-        "CreateProcessInstanceWithResult": instances.create_with_result,
+        "CreateProcessInstance": starts.create,
+        "CreateProcessInstanceWithResult": starts.create_with_result,
         "CancelProcessInstance": instances.cancel,
         "ModifyProcessInstance": instances.modify,
         "MigrateProcessInstance": instances.migrate,

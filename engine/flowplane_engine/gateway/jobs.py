@@ -13,7 +13,9 @@ from flowplane_engine.gateway.arguments import (
     invalid_argument,
     limit_duration,
     read_variables,
+    refuse_later_field,
 )
+from flowplane_engine.gateway.labels import label_job
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import CommandFailed, Unavailable
 from flowplane_engine.node.waiters import JobRequest
@@ -28,6 +30,8 @@ if TYPE_CHECKING:
 DEFAULT_POLL_MS = 10_000
 # Jobs in flight to one streaming worker. Unread jobs wait in its connection.
 PUSHED_JOBS = 32
+_POLL_LEASE_FIELD = 9
+_STREAM_LEASE_FIELD = 8
 
 
 class JobCalls:
@@ -125,14 +129,16 @@ def read_request(
     request: gateway.ActivateJobsRequest | gateway.StreamActivatedJobsRequest, limit: int, wait_ms: int = 0
 ) -> JobRequest[gateway.ActivatedJob]:
     """Return what a worker asks for: jobs with all their variables, or with those named."""
+    number = _POLL_LEASE_FIELD if isinstance(request, gateway.ActivateJobsRequest) else _STREAM_LEASE_FIELD
+    refuse_later_field(request, number, "This engine has no job leases. Leave withLease out.")
     worker, names = request.worker, frozenset(request.fetchVariable)
 
     def describe(engine: Engine, job: Job) -> gateway.ActivatedJob:
-        process = job.process
-        return gateway.ActivatedJob(
+        process, instance = job.process, job.process_instance
+        activated = gateway.ActivatedJob(
             key=job.key,
             type=job.type,
-            processInstanceKey=job.process_instance.key,
+            processInstanceKey=instance.key,
             bpmnProcessId=process.id,
             processDefinitionVersion=process.version,
             processDefinitionKey=process.key,
@@ -145,6 +151,9 @@ def read_request(
             variables=engine.job_variables(job, names).decode(),
             tenantId=DEFAULT_TENANT,
         )
+        if instance.rare_fields or instance.top:
+            label_job(activated, instance)
+        return activated
 
     timeout_ms = limit_duration(request.timeout)
     return JobRequest(request.type, limit, timeout_ms, worker, wait_ms, describe, gateway.ActivatedJob.ByteSize)

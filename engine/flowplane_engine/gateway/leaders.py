@@ -16,7 +16,7 @@ from flowplane_engine.gateway.statuses import with_statuses
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.dispatch import explain_error
-from flowplane_engine.rpc.trace_context import TRACEPARENT
+from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,6 +42,7 @@ class _ForwardedCall(msgspec.Struct, array_like=True):
     method: str
     request: bytes
     traceparent: str = ""
+    idempotency_key: str = ""
 
 
 class _Outcome(msgspec.Struct, array_like=True):
@@ -88,7 +89,9 @@ class Leaders:
         """Like `call`, but raise `NotLeader` instead of waiting."""
         if self._node.replicas[partition].partition.accepts_commands:
             return await self._run_here(partition, name, request)
-        call = _encode(_ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get()))
+        call = _encode(
+            _ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get())
+        )
         outcome = _decode_outcome(await self._node.forward(partition, call, _RESPONSE_SECONDS + extra_seconds))
         if outcome.status is None:
             raise NotLeader
@@ -105,6 +108,7 @@ class Leaders:
             message = "The partition's leader runs an earlier release, which lacks this call. Try again soon."
             return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
         TRACEPARENT.set(call.traceparent)
+        IDEMPOTENCY_KEY.set(call.idempotency_key)
         try:
             request = _TYPES[call.method][0].FromString(call.request)
             response = await self._run_here(call.partition, call.method, request)

@@ -5,9 +5,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.core.formats import CONTROLS_FORMAT
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
 from flowplane_engine.gateway.arguments import limit_duration
 from flowplane_engine.gateway.placement import Placement
+from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,8 +54,8 @@ class Router:
             "DeployProcess": lambda _: FIRST_PARTITION,
             "PauseProcess": lambda _: FIRST_PARTITION,
             "SetLimits": lambda _: FIRST_PARTITION,
-            "CreateProcessInstance": self._choose_next,
-            "CreateProcessInstanceWithResult": self._choose_next,
+            "CreateProcessInstance": self._choose_for_start,
+            "CreateProcessInstanceWithResult": self._choose_for_start,
             "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
             "EvaluateConditions": self._choose_next,
@@ -69,6 +72,17 @@ class Router:
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
         waits_ms = limit_duration(request.requestTimeout) if name == "CreateProcessInstanceWithResult" else 0
         return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
+
+    def _choose_for_start(self, _: object) -> int:
+        """An idempotency key has one home for ever, like a correlation key."""
+        if not (key := IDEMPOTENCY_KEY.get()):
+            return self._choose_next()
+        home = partition_of_message(key, self._node.layout.message_partitions)
+        if self._node.replicas[home].partition.room.find_common_format() < CONTROLS_FORMAT:
+            # An earlier release would ignore the key. Clients retry this status.
+            reason = "Idempotency keys need release 1.7.0 on all nodes. Try again after the upgrade."
+            raise RpcError(RpcStatus.UNAVAILABLE, reason)
+        return home
 
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))

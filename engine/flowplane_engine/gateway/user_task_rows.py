@@ -122,7 +122,7 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
     "tenantId": lambda _: DEFAULT_TENANT,
     "businessId": lambda row: row.job.owner.root.business_id or None,
-    "tags": lambda _: (),
+    "tags": lambda row: row.job.process_instance.tags,
 }
 _FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "processInstanceVariables": lambda row: _as_texts(row.job.process_instance.variables),

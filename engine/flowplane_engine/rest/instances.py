@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import msgspec
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.gateway.business_ids import add_business_id, read_business_id
+from flowplane_engine.gateway.labels import add_ends, add_labels, read_labels
 from flowplane_engine.gateway.own_protocol import AdHocActivation
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document
-from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestRequest, RestRoutes
@@ -21,17 +20,21 @@ class _StartInstruction(Part):
     element_id: str
 
 
+class _RuntimeInstruction(Part):
+    after_element_id: str
+    type: Literal["TERMINATE_PROCESS_INSTANCE"] | None = None
+
+
 class _CreationBody(BodyWithVariables):
     process_definition_id: str = ""
     process_definition_key: Int64 = 0
     process_definition_version: Int32 = -1
     start_instructions: list[_StartInstruction] = []
-    runtime_instructions: list[msgspec.Raw] = []
+    runtime_instructions: list[_RuntimeInstruction] = []
     await_completion: bool = False
     fetch_variables: list[str] = []
     request_timeout: Int64 = 0
     business_id: str = ""
-    # As by gRPC, these are not kept.
     tags: list[str] = []
 
 
@@ -51,9 +54,6 @@ class _AdHocBody(Body):
 
 async def _create(request: RestRequest) -> dict[str, Any]:
     body = request.read(_CreationBody)
-    if body.runtime_instructions:
-        reason = "This engine cannot end an instance after a chosen element. Leave runtimeInstructions out."
-        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
     if not body.process_definition_id and body.process_definition_key < 1:
         raise invalid_argument("Name the process, by processDefinitionId or processDefinitionKey.")
     creation = gateway.CreateProcessInstanceRequest(
@@ -65,7 +65,8 @@ async def _create(request: RestRequest) -> dict[str, Any]:
             gateway.ProcessInstanceCreationStartInstruction(elementId=it.element_id) for it in body.start_instructions
         ],
     )
-    add_business_id(creation, body.business_id)
+    add_labels(creation, body.tags, body.business_id)
+    add_ends(creation, (it.after_element_id for it in body.runtime_instructions))
     if body.await_completion:
         waiting = gateway.CreateProcessInstanceWithResultRequest(
             request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
@@ -73,6 +74,7 @@ async def _create(request: RestRequest) -> dict[str, Any]:
         response = await request.call("CreateProcessInstanceWithResult", waiting)
     else:
         response = await request.call("CreateProcessInstance", creation)
+    tags, business_id = read_labels(response)
     return {
         "processInstanceKey": str(response.processInstanceKey),
         "processDefinitionId": response.bpmnProcessId,
@@ -80,8 +82,8 @@ async def _create(request: RestRequest) -> dict[str, Any]:
         "processDefinitionKey": str(response.processDefinitionKey),
         "variables": msgspec.Raw(response.variables) if body.await_completion else EMPTY,
         "tenantId": DEFAULT_TENANT,
-        "tags": [],
-        "businessId": read_business_id(response) or None,
+        "tags": tags,
+        "businessId": business_id or None,
     }
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.labels import read_labels, read_root_key
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
 
@@ -21,8 +22,7 @@ _CONSTANT_MEMBERS: Final = {
     "kind": "BPMN_ELEMENT",
     "listenerEventType": "UNSPECIFIED",
     "priority": 0,
-    "tags": (),
-    **dict.fromkeys(("userTask", "rootProcessInstanceKey", "businessId", "jobLeaseToken")),
+    **dict.fromkeys(("userTask", "jobLeaseToken")),
 }
 
 
@@ -79,10 +79,14 @@ async def _activate(request: RestRequest) -> dict[str, Any]:
 
 
 def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
+    tags, business_id = read_labels(job)
     return {
         "jobKey": str(job.key),
         "type": job.type,
         "processInstanceKey": str(job.processInstanceKey),
+        "rootProcessInstanceKey": str(read_root_key(job) or job.processInstanceKey),
+        "tags": tags,
+        "businessId": business_id or None,
         "processDefinitionId": job.bpmnProcessId,
         "processDefinitionVersion": job.processDefinitionVersion,
         "processDefinitionKey": str(job.processDefinitionKey),

@@ -15,7 +15,7 @@ from flowplane_engine.rest.request import RestRequest
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.dispatch import explain_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
-from flowplane_engine.rpc.trace_context import TRACEPARENT
+from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -95,6 +95,7 @@ class RestService:
 
     async def _respond(self, route: str, key: int, head: HttpHead, content: bytes) -> HttpResponse:
         TRACEPARENT.set(head.traceparent)
+        IDEMPOTENCY_KEY.set(head.idempotency_key)
         try:
             result = await ROUTES[route](RestRequest(key, head.content_type, content, self._handlers, self._topology))
             if result is None:

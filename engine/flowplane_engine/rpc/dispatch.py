@@ -12,7 +12,7 @@ from flowplane_engine.rpc.headers import RESPONSE_HEADERS, encode_fields, encode
 from flowplane_engine.rpc.messages import parse_request
 from flowplane_engine.rpc.sender import Sender
 from flowplane_engine.rpc.status import RpcError, RpcStatus
-from flowplane_engine.rpc.trace_context import TRACEPARENT
+from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 
 LOG = logging.getLogger(__name__)
 
@@ -33,6 +33,8 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
     call.body = b""
     # Each call has a task of its own, so no other one sees this.
     TRACEPARENT.set(call.head.traceparent)
+    if call.head.idempotency_key:
+        IDEMPOTENCY_KEY.set(call.head.idempotency_key)
     if method.is_streaming:
         await _send_responses(call, sender, method.handler(request))
     else:

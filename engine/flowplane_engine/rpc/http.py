@@ -30,6 +30,7 @@ class HttpHead:
     traceparent: str = ""
     event_headers: tuple[tuple[str, str], ...] = ()
     if_match: str | None = None
+    idempotency_key: str = ""
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
@@ -38,7 +39,8 @@ class HttpHead:
         authorization, content_type, origin, traceparent = (fields.get(name, b"").decode("latin-1") for name in names)
         request = method.decode("latin-1"), target.decode("latin-1")
         if_match = fields[b"if-match"].decode("latin-1") if b"if-match" in fields else None
-        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields), if_match)
+        key = fields.get(b"idempotency-key", b"").decode("latin-1")
+        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields), if_match, key)
 
 
 def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:

@@ -1,4 +1,4 @@
-"""Passes a request's header `traceparent` to its handler, which gets only the request's message."""
+"""Passes a request's headers `traceparent` and `Idempotency-Key` to its handler, which gets only its message."""
 
 from __future__ import annotations
 
@@ -7,3 +7,4 @@ from typing import Final
 
 # As the client has sent it, so it may be invalid.
 TRACEPARENT: Final = ContextVar("traceparent", default="")
+IDEMPOTENCY_KEY: Final = ContextVar("idempotency_key", default="")

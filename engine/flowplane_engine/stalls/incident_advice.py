@@ -40,6 +40,7 @@ _BY_MESSAGE: Final = (
         "Deploy a version of the called process that a call activity can start, and retry.",
     ),
     ("limit", "to allow as much again", "If the model is at fault, cancel the instance. Otherwise retry to continue."),
+    ("limit", "^Memory is nearly full", "Cancel the instances that were stopped at a limit, and retry."),
     ("limit", "^The node's memory is full", "Free some memory or give the cluster a larger size, and retry."),
     (
         "limit",

@@ -25,7 +25,8 @@ class Operation:
 
     Attributes:
         kind: start, activate, complete or publish.
-        name: unique to the attempt, and written into the instance. The attempts at one message share its name.
+        name: unique to the attempt, and written into the instance. The attempts at one message share its name,
+            and so do the starts with one idempotency key.
         key: of the instance that was started, or of the job.
     """
 
@@ -53,7 +54,8 @@ class History:
     operations: list[Operation] = field(default_factory=list)
 
     def count(self, kind):
-        return sum(it.kind == kind and it.outcome is Outcome.DONE for it in list(self.operations))
+        done = [it for it in list(self.operations) if it.kind == kind and it.outcome is Outcome.DONE]
+        return len({it.name for it in done} if kind == "start" else done)
 
     def group(self, kind, attribute):
         groups = defaultdict(list)
@@ -88,7 +90,8 @@ def _check_effects(attempts_by_name, effects):
         outcomes = Counter(it.outcome for it in attempts)
         # For a job, "done before" speaks of another attempt, which has another name.
         is_promised = outcomes[Outcome.DONE] or (attempts[0].kind == "publish" and outcomes[Outcome.DONE_BEFORE])
-        if counts[name] > 1 or outcomes[Outcome.DONE] > 1:
+        # A repeated start is acknowledged again, and `_check_keys` compares the instances.
+        if counts[name] > 1 or (outcomes[Outcome.DONE] > 1 and attempts[0].kind != "start"):
             yield f"{name} took effect {counts[name]} times, and was acknowledged {outcomes[Outcome.DONE]} times."
         elif is_promised and not counts[name]:
             yield f"{name} was acknowledged, but is lost."
@@ -98,7 +101,7 @@ def _check_effects(attempts_by_name, effects):
 
 def _check_keys(history, orders):
     keys = {it.order: it.key for it in orders}
-    for (start,) in history.group("start", "name").values():
+    for start in (it for it in history.operations if it.kind == "start"):
         if start.outcome is Outcome.DONE and keys.get(start.order, start.key) != start.key:
             yield f"{start.order} was started as {start.key}, but is {keys[start.order]}."
     for key, activations in history.group("activate", "key").items():

@@ -24,6 +24,7 @@ def other(operation, name, outcome, **changes):
 def test_unknown_outcomes_retries_and_expired_locks_are_allowed():
     assert not check(
         other(START, "b", Outcome.UNKNOWN, order="b"),
+        START,
         other(PUBLISH, "note", Outcome.DONE_BEFORE),
         other(PUBLISH, "arrived", Outcome.UNKNOWN),
         other(PUBLISH, "vanished", Outcome.UNKNOWN),
@@ -38,6 +39,7 @@ def test_unknown_outcomes_retries_and_expired_locks_are_allowed():
     [
         ([other(START, "b", Outcome.DONE, order="b")], {}, "b was acknowledged, but is lost"),
         ([], {"key": 9}, "a was started as 1, but is 9"),
+        ([replace(START, key=9)], {}, "a was started as 9, but is 1"),
         ([], {"notes": []}, "note was acknowledged, but is lost"),
         ([], {"notes": ["note", "note"]}, "note took effect 2 times"),
         ([PUBLISH], {}, "acknowledged 2 times"),

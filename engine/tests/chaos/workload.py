@@ -55,6 +55,7 @@ class Workload:
         self._channels = [node.connect() for node in cluster.nodes.values()]
         self._numbers = count()
         self._recent_orders = deque(maxlen=10)
+        self._orders_with_keys = []
         self._clients = []
         self._began = time.monotonic()
         cluster.deploy(ORDER)
@@ -98,11 +99,11 @@ class Workload:
 
     # Clients ----------------------------------------------------------------------------------------------------------
 
-    def _call(self, method, request):
+    def _call(self, method, request, metadata=()):
         """Call any node once, and return when that began and ended, the outcome and the response."""
         stub, began = getattr(GatewayStub(self._random.choice(self._channels)), method), self.now
         try:
-            response = stub(request, timeout=_CALL_SECONDS)
+            response = stub(request, timeout=_CALL_SECONDS, metadata=metadata)
             response = list(response) if method == "ActivateJobs" else response
         except grpc.RpcError as error:
             if error.code() not in _OUTCOMES:
@@ -116,9 +117,19 @@ class Workload:
 
     def _start(self):
         order = f"order-{next(self._numbers)}"
+        if self._random.random() < 0.5:
+            self._attempt_start(order, has_key=False)
+            return
+        self._orders_with_keys.append(order)
+        self._attempt_start(order, has_key=True)
+        # The newest may still be on its way from the other client, and an old one has faults behind it.
+        repeated = order, self._orders_with_keys[-1], self._random.choice(self._orders_with_keys)
+        self._attempt_start(self._random.choice(repeated), has_key=True)
+
+    def _attempt_start(self, order, *, has_key):
         variables = json.dumps({"order": order, "payments": [], "notes": [], "padding": _PADDING})
         request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=variables)
-        result, response = self._call("CreateProcessInstance", request)
+        result, response = self._call("CreateProcessInstance", request, [("idempotency-key", order)] * has_key)
         outcome = self._record("start", order, order, result, response.processInstanceKey if response else 0)
         assert outcome is not Outcome.DONE_BEFORE, "The deployment is lost."
         if outcome is Outcome.DONE:

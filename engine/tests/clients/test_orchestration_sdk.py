@@ -10,6 +10,7 @@ from flowplane_engine import __version__
 from tests.bpmn.build import (
     ad_hoc,
     boundary,
+    call,
     catch,
     condition,
     end,
@@ -88,6 +89,23 @@ def test_its_worker_completes_an_instance_that_a_caller_waits_for(deploy, config
             )
 
     assert asyncio.run(work()).variables.to_dict() == {"result": 42}
+
+
+def test_labels_reach_the_jobs_and_an_instruction_ends_the_instance(client, deploy):
+    deploy("sdk-called", service_task("inner", "sdk-inner"))
+    deploy("sdk-labels", service_task("outer", "sdk-outer"), call("call", "sdk-called"), service_task("never"))
+    ending = [{"type": "TERMINATE_PROCESS_INSTANCE", "afterElementId": "call"}]
+    request = creation("sdk-labels", tags=["team:a"], businessId="Größe 1", runtimeInstructions=ending)
+    started = client.create_process_instance(data=request)
+    assert (started.tags, started.business_id) == (["team:a"], "Größe 1")
+
+    for job_type, tags in (("sdk-outer", ["team:a"]), ("sdk-inner", [])):
+        job = take_job(client, job_type)
+        assert (job.tags, job.business_id) == (tags, "Größe 1")
+        assert job.root_process_instance_key == started.process_instance_key
+        client.complete_job(job.job_key, data=models.JobCompletionRequest())
+    with pytest.raises(errors.NotFoundError):
+        client.cancel_process_instance(started.process_instance_key, data=models.CancelProcessInstanceRequest())
 
 
 def test_a_job_fails_is_changed_and_throws_an_error(client, deploy):

@@ -139,3 +139,23 @@ def test_neither_a_timer_nor_a_signal_starts_such_a_process_until_there_is_room(
     scenario.do(scenario.engine.cancel_instance, root.key)
     scenario.wait(1)
     assert scenario.jobs() == ["pay"]
+
+
+def test_nor_does_a_condition_or_another_models_signal():
+    scenario = limited(1)
+    root = grow(scenario, "faulty", 2)
+    tighten(scenario)
+    model = b.process(
+        b.start(event=b.condition("=on")), PAY, [b.start("on", b.signal("go")), "pay"], process_id="faulty"
+    )
+    scenario.do(
+        scenario.engine.deploy, [("a.bpmn", model), ("b.bpmn", b.process(b.start(), b.end(event=b.signal("go"))))]
+    )
+    with pytest.raises(CommandRejected, match="were stopped"):
+        scenario.do(scenario.engine.evaluate_conditions, b'{"on": true}')
+    scenario.start()
+    assert scenario.jobs() == []
+
+    scenario.do(scenario.engine.cancel_instance, root.key)
+    scenario.resolve()
+    assert scenario.jobs() == ["pay"]

@@ -1,4 +1,4 @@
-"""Fields from later protocol versions are rejected if they would change execution."""
+"""Fields from later protocol versions are served, or rejected if they would change execution."""
 
 import pytest
 from grpc import StatusCode
@@ -18,24 +18,38 @@ def field(number, content):
     return bytes([number << 3 | 2, len(content)]) + content
 
 
-def test_runtime_instructions_are_rejected(harness):
+def test_a_runtime_instruction_terminates_the_instance(harness):
     request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
     request.MergeFromString(field(8, field(1, field(1, b"pay"))))
 
-    with refused(StatusCode.UNIMPLEMENTED, "runtimeInstructions"):
-        harness.gateway.CreateProcessInstance(request)
-    with refused(StatusCode.UNIMPLEMENTED, "runtimeInstructions"):
-        harness.gateway.CreateProcessInstanceWithResult(pb.CreateProcessInstanceWithResultRequest(request=request))
-    assert harness.activate("pay", wait_ms=-1) == []
-
-
-def test_an_instance_with_a_tag_starts(harness):
-    request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
-    request.MergeFromString(field(9, b"urgent"))
-
     harness.gateway.CreateProcessInstance(request)
+    harness.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=harness.activate("pay")[0].key))
 
-    assert len(harness.activate("pay")) == 1
+    assert harness.activate("ship", wait_ms=-1) == []
+    request.MergeFromString(field(8, field(2, b"of a later kind")))
+    with refused(StatusCode.INVALID_ARGUMENT, "runtimeInstructions"):
+        harness.gateway.CreateProcessInstance(request)
+
+
+def test_tags_and_the_business_id_come_back(harness):
+    request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
+    request.MergeFromString(field(9, b"urgent") + field(10, b"o-1"))
+
+    response = harness.gateway.CreateProcessInstance(request)
+
+    assert response.SerializeToString().endswith(field(6, b"urgent") + field(7, b"o-1"))
+    # Field 18.
+    assert b"\x92\x01\x06urgent" in harness.activate("pay")[0].SerializeToString()
+
+
+def test_a_worker_that_relies_on_leases_is_refused(harness):
+    poll = pb.ActivateJobsRequest(type="pay", worker="w", timeout=1, maxJobsToActivate=1, requestTimeout=-1)
+    poll.MergeFromString(bytes([9 << 3, False]))
+    assert not list(harness.gateway.ActivateJobs(poll))
+
+    poll.MergeFromString(bytes([9 << 3, True]))
+    with refused(StatusCode.UNIMPLEMENTED, "withLease"):
+        list(harness.gateway.ActivateJobs(poll))
 
 
 @pytest.mark.parametrize(
