@@ -88,7 +88,7 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
-    rest = RestService(handlers, node, authorize)
+    rest = RestService(handlers, node, authorize, view.request if settings.has_view else None)
     http = ViewRoutes(
         view,
         ControlRoutes(node, resources, handlers),

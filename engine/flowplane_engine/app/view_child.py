@@ -97,6 +97,8 @@ class ViewChild:
 
     async def call(self, request: ClientRequest | Presence | Appended, deadline: float) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
+        if isinstance(request, ClientRequest) and request.rest_route:
+            await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
         while (channel := self._channel) is None:
             await self._is_connected.wait()
         if channel.unsent_bytes > _MAX_UNSENT_BYTES:

@@ -43,6 +43,7 @@ class ViewHost:
         self._keeper = keeper
         self._has_view = has_view
         self._requests = 0
+        self._searches = asyncio.Semaphore(_MAX_REQUESTS)
         self._intake = EventIntake(events.append, self._count_events)
         if not has_view:
             node.tracing.follow(None)
@@ -63,7 +64,7 @@ class ViewHost:
     async def request(self, call: ClientRequest) -> Response:
         """Return the view's answer. Raises `HttpError`."""
         if not self._has_view:
-            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, "This engine runs without a view (--view no).")
+            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, protocol.NO_VIEW)
         try:
             return await self._answer(call)
         except _NO_RESPONSE:
@@ -78,6 +79,10 @@ class ViewHost:
             await asyncio.gather(self._report_presence(), self._keeper.run())
 
     async def _answer(self, call: ClientRequest) -> Response:
+        if call.rest_route:
+            # An application's bursts wait in a queue of their own, and leave room for the console.
+            async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
+                return protocol.read_response(await self._ask_active(call))
         if call.brings_events:
             election = await self._wait_for_generation() if self._node.layout.is_cluster else None
             # Without a generation, the view is that of an earlier release, which does not read the event log.

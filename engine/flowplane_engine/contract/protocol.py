@@ -21,6 +21,8 @@ EVENTS_FILE: Final = ORIGINALS[EVENTS_COPY]
 MODELS_FOLDER: Final = "monitor-models"
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
+REST_TARGET: Final = "v2/"
+NO_VIEW: Final = "This engine runs without a view (--view no)."
 MESSAGE_QUOTA: Final = "message_quota"
 PRESENCE_SECONDS: Final = 5.0
 
@@ -207,6 +209,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
 
     After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
     `event_headers` and `if_match` are None if the request came through a release that drops them.
+    A request below /v2 has a `rest_route`. Its target is `REST_TARGET`, the path's variable part, and the query.
     """
 
     method: str
@@ -218,6 +221,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     content_type: str = ""
     event_headers: tuple[tuple[str, str], ...] | None = None
     if_match: tuple[str, ...] | None = None
+    rest_route: str = ""
 
     def set_precondition(self, header: str | None) -> None:
         """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""
@@ -245,13 +249,14 @@ class Command(msgspec.Struct, tag=True):
 
 
 class Response(msgspec.Struct):
-    """An HTTP status with a JSON body, or with the `detail` and `title` of a problem."""
+    """An HTTP status with a JSON body, or with the `detail` and `title` of a problem. `is_packed`: by zlib."""
 
     status: int
     body: bytes = b""
     detail: str = ""
     title: str = ""
     etag: str = ""
+    is_packed: bool = False
 
 
 encode = msgspec.msgpack.Encoder().encode

@@ -92,6 +92,17 @@ class ReplicatedLog(Log):
         await self.refresh()
         return max(self.end or 0, self.last_position)
 
+    async def wait_for_acknowledged(self) -> None:
+        """See `Log`. This writes nothing, and waits for as long as the log servers cannot tell."""
+        end = None
+        while end is None:
+            try:
+                end = await self.find_end()
+            except LogUnavailable:
+                await asyncio.sleep(_READ_PAUSE_SECONDS)
+        while self.last_position < end:
+            await asyncio.sleep(_READ_PAUSE_SECONDS / 10)
+
     async def append(self, record: bytes) -> None:
         """See `Log`."""
         await self.may_append.wait()

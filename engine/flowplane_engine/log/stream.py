@@ -145,6 +145,9 @@ class Log:
         self.last_position, self.last_checksum = position, frames.checksum_of(message)
         self.size += len(record)
 
+    async def wait_for_acknowledged(self) -> None:
+        """Return when `last_position` covers all that was acknowledged before. The only writer has it already."""
+
     async def delete_before(self, position: int) -> None:
         """Delete the records before this position.
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.projection.migrations import ADDED_TABLES, migrate
+from flowplane_engine.projection.values import compact_json
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -110,6 +111,7 @@ def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connecti
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
+    database.create_function("compact_json", 1, compact_json, deterministic=True)
     for name, columns in TRACE_TABLES.items():
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
     database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")

@@ -8,8 +8,11 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.draft import BODY_SUFFIX
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.reader import restore_process
+from flowplane_engine.projection.database import transaction
+from flowplane_engine.projection.details import store_details
 
 if TYPE_CHECKING:
     import sqlite3
@@ -66,14 +69,17 @@ class Definitions:
         """Store a definition, unless another partition's log has brought it already."""
         execute = self._database.execute
         if execute("SELECT 1 FROM definitions WHERE key = ?", (event.key,)).fetchone():
+            query = "UPDATE definition_details SET resource_name = ? WHERE key = ? AND resource_name = ''"
+            execute(query, (event.resource_name, event.key))
             return
         process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
         (first_step,) = execute("SELECT coalesce(max(id), 0) + 1 FROM steps").fetchone()
         name = _shorten(process.name) or process.id
         row = event.key, process.id, event.version, name, now, first_step, event.xml
         execute("INSERT INTO definitions VALUES (?, ?, ?, ?, ?, ?, ?)", row)
-        root = document.parse_xml(event.xml)
-        by_id = {document.attribute(xml, "id"): xml for xml in root.iter(f"{document.BPMN}*")}
+        by_id = _index_elements(event.xml)
+        process.resource_name, process.start_messages = event.resource_name, event.start_messages
+        store_details(self._database, process, by_id, first_step)
         incoming: dict[str, list[str]] = {}
         for flow in document.descendants(by_id[process.id], "sequenceFlow"):
             incoming.setdefault(document.reference(flow, "targetRef"), []).append(document.attribute(flow, "id"))
@@ -84,6 +90,28 @@ class Definitions:
             step = first_step + element.index, event.key, process.id, element.id, name or element.id, kind
             execute("INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (*step, _find_role(element, kind), flows))
 
+    def add_missing_details(self) -> None:
+        """Complete what an earlier release has stored. That has kept no file names and no evaluated message names."""
+        execute = self._database.execute
+        for (key,) in execute("SELECT key FROM definitions EXCEPT SELECT key FROM definition_details").fetchall():
+            query = "SELECT xml, process_id, version, first_step FROM definitions WHERE key = ?"
+            xml, process_id, version, first_step = execute(query, (key,)).fetchone()
+            query = "SELECT id, element_id FROM steps WHERE process_id = ? AND definition = ?"
+            known, seen = dict(execute(query, (process_id, key))), set()
+            element_ids = [known.get(step, "") for step in range(first_step, max(known) + 1)]
+            # The activity in a loop follows that loop, and has the same id.
+            for index, name in enumerate(element_ids):
+                element_ids[index] += BODY_SUFFIX if name in seen else ""
+                seen.add(name)
+            process = restore_process(xml, process_id, element_ids, key, version)
+            process.start_messages = {
+                it.event.name.text: it.index
+                for it in process.start_events
+                if it.event and it.event.type is EventType.MESSAGE
+            }
+            with transaction(self._database):
+                store_details(self._database, process, _index_elements(xml), first_step)
+
     def _read_first_step(self, key: int) -> int:
         (first_step,) = self._database.execute("SELECT first_step FROM definitions WHERE key = ?", (key,)).fetchone()
         return int(first_step)
@@ -92,6 +120,10 @@ class Definitions:
         query = "SELECT definition, process_id, role, incoming_flows != '[]' FROM steps WHERE id = ?"
         definition, *rest = self._database.execute(query, (step,)).fetchone()
         return StoredStep(self.find_first_step(definition), *rest)
+
+
+def _index_elements(xml: bytes) -> dict[str, document.XmlElement]:
+    return {document.attribute(it, "id"): it for it in document.parse_xml(xml).iter(f"{document.BPMN}*")}
 
 
 def _find_role(element: Element, kind: str) -> Role:

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
-
-import msgspec
 
 from flowplane_engine.core import events as e
 from flowplane_engine.core.documents import split
@@ -16,13 +13,12 @@ from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
 from flowplane_engine.projection.row_buffer import ElementRow, InstanceRow, RowBuffer
 from flowplane_engine.projection.traces import Traces
+from flowplane_engine.projection.values import MAX_VALUE_BYTES, store_value
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable
 
-# Of a longer value the view keeps the start.
-MAX_VALUE_BYTES: Final = 64 * 1024
 MAX_BUSINESS_ID_LENGTH: Final = 1000
 _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
@@ -37,6 +33,9 @@ _END: Final = """
 UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
     end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END, is_final = ?
 WHERE key = ? AND ended_at IS NULL"""
+# The same transaction may have replaced the value already.
+_KEEP_WHOLE: Final = """
+REPLACE INTO large_values SELECT scope, name, ? FROM variables WHERE (instance, scope, name, size) = (?, ?, ?, ?)"""
 
 
 class Elements:
@@ -210,6 +209,8 @@ class Elements:
         variables = split(event.variables)
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
+            if len(value) > MAX_VALUE_BYTES:
+                self.buffer.defer(_KEEP_WHOLE, (str(value, "utf-8", "ignore"), instance, event.key, name, len(value)))
         self._sampler.count(instance, len(event.variables) + ROW_BYTES * len(variables))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
@@ -232,14 +233,3 @@ class Elements:
                 "UPDATE instances SET definition = ?1, process_id = ?2 WHERE key = ?3 AND definition != ?1",
                 (event.process_key, self.definitions.find_step(step).process_id, instance),
             )
-
-
-def store_value(value: msgspec.Raw) -> str:
-    """Return a variable's JSON as it is stored. Clients escape strings in different ways, and a search needs one."""
-    if len(value) <= MAX_VALUE_BYTES and "\\" not in (text := str(value, "utf-8", "ignore")):
-        return text
-    content = bytes(memoryview(value)[:MAX_VALUE_BYTES])
-    if content.startswith(b'"') and b"\\" in content:
-        with suppress(msgspec.DecodeError):
-            content = msgspec.json.encode(msgspec.json.decode(content))
-    return content.decode(errors="ignore")

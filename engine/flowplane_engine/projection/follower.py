@@ -75,7 +75,7 @@ class Follower:
         self._has_news = asyncio.Event()
         self._has_read = asyncio.Event()
         self._is_awaited = asyncio.Event()
-        self._read_events = 0
+        self._read_events = self._reports = self._reached_reports = 0
         self._client: LogClient | None = None
         self._access: LogAccess | None = None
         self._should_clear = False
@@ -104,6 +104,7 @@ class Follower:
     def follow(self, progress: Progress) -> None:
         """Read up to the positions in this report."""
         self.progress, self._reported_at = progress, time.monotonic()
+        self._reports += 1
         self._has_news.set()
 
     def estimate_now(self) -> int:
@@ -112,7 +113,15 @@ class Follower:
 
     async def wait_for(self, now: int) -> None:
         """Return when the file has everything up to this time."""
-        while self.as_of < now:
+        await self._wait_until(lambda: self.as_of >= now)
+
+    async def catch_up(self) -> None:
+        """Return when the file has all records of the latest report. Its time cannot tell that within a millisecond."""
+        reports = self._reports
+        await self._wait_until(lambda: self._reached_reports >= reports and self.is_complete)
+
+    async def _wait_until(self, is_reached: Callable[[], bool]) -> None:
+        while not is_reached():
             self._is_awaited.set()
             self._has_read.clear()
             await self._has_read.wait()
@@ -156,6 +165,7 @@ class Follower:
     async def _try_to_reach(self, progress: Progress) -> None:
         # A standby may have become active since it has asked.
         self.needs_copy &= not progress.is_active
+        reports = self._reports
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
             reached += [await follow(progress) for follow in self.others]
@@ -171,6 +181,7 @@ class Follower:
         else:
             if all(reached) and not self._should_clear:
                 self.as_of, self._is_rebuild_wanted = progress.now, False
+                self._reached_reports = reports
                 self._has_read.set()
 
     def _load(self) -> None:

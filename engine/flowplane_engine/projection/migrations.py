@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.projection import search_tables
 from flowplane_engine.projection.gaps import MAX_GAPS
 
 if TYPE_CHECKING:
@@ -78,6 +79,7 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM correlation_keys WHERE instance = old.key; END""",
         ),
     ),
+    5: Migration(search_tables.TABLES, {"job": "INT"}, search_tables.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -63,6 +63,7 @@ class Projection:
         self._database = database
         self._partition = partition
         self._elements = Elements(database, partition)
+        self._elements.definitions.add_missing_details()
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"

@@ -24,6 +24,8 @@ _PACE_BY_MINUTE_MS: Final = 3 * HOUR
 _AT_ONCE: Final = 500
 _MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 
+_DELETE_LARGE_VALUES: Final = """
+DELETE FROM large_values WHERE rowid IN (SELECT rowid FROM large_values ORDER BY rowid LIMIT 8)"""
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
 # The order in which they make room, and whether they count as troubled.
 _OUTCOMES: Final = (
@@ -62,6 +64,9 @@ def make_room(
 
     `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
     """
+    # No instance is deleted for the sake of another one's large values.
+    while measure_bytes(database)[0] > max_bytes and database.execute(_DELETE_LARGE_VALUES).rowcount:
+        yield
     for outcome, _ in _OUTCOMES:
         while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_instances(
             database, outcome, now + 1

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page, PageQuery
-from flowplane_engine.projection.elements import MAX_VALUE_BYTES
 from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.projection.values import MAX_VALUE_BYTES
 from flowplane_engine.queries import schemas
 from flowplane_engine.queries.instances import INSTANCE, show_business_id
 from flowplane_engine.queries.listing import Listing

@@ -8,7 +8,7 @@ import msgspec
 
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.contract.types import Key, about
-from flowplane_engine.projection.elements import store_value
+from flowplane_engine.projection.values import store_value
 
 if TYPE_CHECKING:
     import sqlite3

@@ -6,12 +6,24 @@ import re
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeVar
+from urllib.parse import parse_qsl
 
 import msgspec
 
 from flowplane_engine.gateway.statuses import NODE_ERRORS, to_rpc_error
-from flowplane_engine.rest import cluster, decisions, deployments, events, instances, jobs, modifications, user_tasks
-from flowplane_engine.rest.request import RestRequest
+from flowplane_engine.rest import (
+    cluster,
+    decisions,
+    deployments,
+    events,
+    instances,
+    jobs,
+    modifications,
+    reads,
+    user_tasks,
+)
+from flowplane_engine.rest.request import RestRequest, WithParameters
+from flowplane_engine.rest.router import FoundRoute, RestRouter
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.dispatch import explain_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
@@ -22,7 +34,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.gateway.cluster import Topology
     from flowplane_engine.gateway.handlers import Handlers
-    from flowplane_engine.rest.request import RestRoutes
+    from flowplane_engine.rest.request import AskView, RestHandler, RestRoutes
     from flowplane_engine.rpc.http import HttpHead, Responder
 
 _T = TypeVar("_T")
@@ -31,6 +43,7 @@ ROUTES: Final[RestRoutes] = {
     **cluster.ROUTES,
     **deployments.ROUTES,
     **instances.ROUTES,
+    **reads.ROUTES,
     **modifications.ROUTES,
     **jobs.ROUTES,
     **events.ROUTES,
@@ -38,11 +51,11 @@ ROUTES: Final[RestRoutes] = {
     **user_tasks.ROUTES,
 }
 _PREFIX: Final = "/v2"
-_KEY: Final = "{key}"
 # Probes have no token.
 _PROBE: Final = "/status"
-# Values are never truncated, whatever this asks for.
-_ACCEPTED_PARAMETERS: Final = ("", "truncateValues")
+_WHAT_IS_SERVED: Final = 'The manual\'s page "Engine REST routes" lists the operations that it has, and those it lacks.'
+# Release 1.6.0 has accepted these on every route.
+_COMMON_PARAMETERS: Final = ("", "truncateValues")
 # Clients slow down and retry at 503, and look for the title RESOURCE_EXHAUSTED.
 _HTTP_STATUSES: Final = {
     RpcStatus.INVALID_ARGUMENT: HTTPStatus.BAD_REQUEST,
@@ -58,24 +71,22 @@ _HTTP_STATUSES: Final = {
 }
 
 
-def _group_methods() -> dict[str, list[str]]:
-    methods: dict[str, list[str]] = {}
-    for method, path in map(str.split, ROUTES):
-        methods.setdefault(path, []).append(method)
-    return methods
-
-
-_METHODS: Final = _group_methods()
-
-
 class RestService:
     """Serves REST with the handlers that serve gRPC."""
 
-    def __init__(self, handlers: Handlers, topology: Topology, authorize: Callable[[str], None] | None = None) -> None:
+    def __init__(
+        self,
+        handlers: Handlers,
+        topology: Topology,
+        authorize: Callable[[str], None] | None = None,
+        view: AskView | None = None,
+    ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
         self._topology = topology
         self._authorize = authorize
+        self._view = view
+        self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `HttpError`."""
@@ -87,17 +98,21 @@ class RestService:
         path = path.removeprefix(_PREFIX)
         if path != _PROBE:
             check_access(head, self._authorize)
-        route, key = _find_route("GET" if head.method == "HEAD" else head.method, path)
-        for parameter in query.split("&"):
-            if (name := parameter.partition("=")[0]) not in _ACCEPTED_PARAMETERS:
-                raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
-        return partial(self._respond, route, key, head)
+        if (found := self._router.find("GET" if head.method == "HEAD" else head.method, path)) is None:
+            # A 404 would tell the client that the thing that it asks for does not exist.
+            detail = f"This engine has no {head.method} {_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
+            raise _to_http_error(RpcStatus.UNIMPLEMENTED, detail)
+        return partial(self._respond, found, _read_parameters(query, ROUTES[found.route]) if query else {}, head)
 
-    async def _respond(self, route: str, key: int, head: HttpHead, content: bytes) -> HttpResponse:
+    async def _respond(
+        self, found: FoundRoute, parameters: dict[str, str], head: HttpHead, content: bytes
+    ) -> HttpResponse:
         TRACEPARENT.set(head.traceparent)
         IDEMPOTENCY_KEY.set(head.idempotency_key)
+        route = found.route
         try:
-            result = await ROUTES[route](RestRequest(key, head.content_type, content, self._handlers, self._topology))
+            request = RestRequest(*found, parameters, head, content, self._handlers, self._topology, self._view)
+            result = await ROUTES[route](request)
             if result is None:
                 return HttpResponse(HTTPStatus.NO_CONTENT)
             return (
@@ -109,6 +124,8 @@ class RestService:
 
 def describe_error(error: Exception, route: str) -> HttpError:
     """Return the problem for whatever a handler has raised."""
+    if isinstance(error, HttpError):
+        return error
     return _to_http_error(*explain_error(to_rpc_error(error) if isinstance(error, NODE_ERRORS) else error, route))
 
 
@@ -125,32 +142,15 @@ def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | 
     return None
 
 
-def _find_route(method: str, path: str) -> tuple[str, int]:
-    """Return the route of a path, and the key in it."""
-    pattern, key = _match_path(path)
-    if not pattern:
-        # A 404 would tell the client that the process instance or variable that it asks for does not exist.
-        detail = f"This engine has no {method} {_PREFIX}{path[:200]}. It has commands, user tasks and forms."
-        detail += " Its view, below /view/v1, lists instances, incidents, jobs and variables."
-        raise _to_http_error(RpcStatus.UNIMPLEMENTED, detail)
-    if method not in _METHODS[pattern]:
-        allowed = ", ".join(_METHODS[pattern])
-        raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {allowed}.", headers=(("allow", allowed),))
-    if not re.fullmatch(r"-?[0-9]{1,19}", key) or abs(int(key)) >= 2**63:
-        raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"{key[:100]!r} is not a key, which is a number of 64 bits.")
-    return f"{method} {pattern}", int(key)
-
-
-def _match_path(path: str) -> tuple[str, str]:
-    if path in _METHODS and _KEY not in path:
-        return path, "0"
-    parts = path.split("/", 4)
-    for index, part in enumerate(parts):
-        pattern = "/".join((*parts[:index], _KEY, *parts[index + 1 :]))
-        # Searches and batch operations have a word where other routes have a key.
-        if pattern in _METHODS and part not in ("search", "batch-update"):
-            return pattern, part
-    return "", ""
+def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:
+    parameters: dict[str, str] = {}
+    own = handler.names if isinstance(handler, WithParameters) else ()
+    for name, value in parse_qsl(query, keep_blank_values=True):
+        if name not in (*_COMMON_PARAMETERS, *own):
+            raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
+        if parameters.setdefault(name, value) != value:
+            raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"The query parameter {name!r} has several values.")
+    return parameters
 
 
 def _to_http_error(status: RpcStatus, message: str) -> HttpError:

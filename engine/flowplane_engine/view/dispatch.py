@@ -5,15 +5,16 @@ from __future__ import annotations
 import logging
 import sqlite3
 import time
+import zlib
 from contextlib import contextmanager
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
-from urllib.parse import parse_qs
+from urllib.parse import parse_qs, unquote
 
 import msgspec
 
 from flowplane_engine.contract.events import Appended, Counted
-from flowplane_engine.contract.protocol import EVENTS_ROUTE, Response
+from flowplane_engine.contract.protocol import EVENTS_ROUTE, REST_TARGET, Response
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Route, match_path
 from flowplane_engine.contract.types import Freshness
@@ -23,6 +24,7 @@ from flowplane_engine.queries.gaps import with_gaps
 from flowplane_engine.queries.request import FeatureRequest, not_found
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.rest_routes import REST_ROUTES
 from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
@@ -39,11 +41,14 @@ _MAX_SECONDS: Final = 3.0
 _STEPS_BETWEEN_CHECKS: Final = 100_000
 # Nodes pass an answer on in one message.
 _MAX_BYTES: Final = 6 * 1024 * 1024
+_TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with limit."
 
 
 def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client."""
     try:
+        if call.rest_route:
+            return _respond_to_rest(view, call)
         route, name = _find_route(call.http_method, call.target.partition("?")[0])
         request = _read_request(view, call, name, checks_etag=route.checks_etag)
         with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
@@ -56,6 +61,20 @@ def respond(view: View, call: ClientRequest) -> Response:
 async def count_events(view: View, appended: Appended) -> Counted:
     """Store a record of the event log, for a node whose clients wait for their counts."""
     return Counted(await view.event_follower.take(appended), dict(_describe_freshness(view)))
+
+
+def _respond_to_rest(view: View, call: ClientRequest) -> Response:
+    name = unquote(call.target.partition("?")[0].removeprefix(REST_TARGET))
+    with _limiting_time(view.database):
+        result = REST_ROUTES[call.rest_route](_read_request(view, call, name, checks_etag=False))
+    if result is None:
+        return Response(HTTPStatus.NO_CONTENT)
+    if len(body := msgspec.json.encode(result)) <= _MAX_BYTES:
+        return Response(HTTPStatus.OK, body)
+    # As a JSON string, even one variable can be larger than a message.
+    if len(body := zlib.compress(body, 1)) > _MAX_BYTES:
+        raise Refused(_TOO_LARGE)
+    return Response(HTTPStatus.OK, body, is_packed=True)
 
 
 def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bool) -> FeatureRequest[View]:
@@ -80,7 +99,7 @@ def _describe_freshness(view: View) -> Freshness:
 def _describe_result(view: View, result: Json) -> Response:
     freshness = with_gaps(view.database, _describe_freshness(view))
     if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
-        raise Refused("The answer would be too large. Ask for fewer items with limit.")
+        raise Refused(_TOO_LARGE)
     return Response(HTTPStatus.OK, body, etag=result.get("etag", ""))
 
 

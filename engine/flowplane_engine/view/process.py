@@ -188,7 +188,15 @@ class ViewProcess:
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
         await self._is_active.wait()
         view = await self._started
-        if view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
+        if request.rest_route:
+            seconds = 0 if view.follower.state is ViewState.NO_SPACE else request.deadline - time.monotonic()
+            try:
+                async with asyncio.timeout(seconds):
+                    await view.follower.catch_up()
+            except TimeoutError:
+                detail = f"The view lacks the latest commands (its state is {view.follower.state}). Try again soon."
+                return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE")
+        elif view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
             with suppress(TimeoutError):
                 await asyncio.wait_for(view.follower.wait_for(progress.now), _CATCH_UP_SECONDS)
         if time.monotonic() > request.deadline:

@@ -16,6 +16,7 @@ def access(tmp_path_factory):
         path.write_bytes(content)
     keys = folder / "keys.json"
     options = ["--tls-certificate", certificate, "--tls-key", key, "--token-keys", keys, "--audience", AUDIENCE]
+    options += ["--view", "yes"]
     with TokenServer(keys, certificate, key) as tokens, NodeProcess(folder / "data", *map(str, options)) as node:
         yield {
             "ZEEBE_ADDRESS": f"127.0.0.1:{node.port}",

@@ -79,9 +79,9 @@ def test_an_invalid_body_is_refused_with_its_reason_and_starts_nothing(rest, bod
     ("method", "path", "status", "reason"),
     [
         ("POST", "../process-instances", 404, "REST below /v2/"),
-        ("POST", "process-instances/search", 501, "no POST /v2/process-instances/search"),
-        ("POST", "jobs/search", 501, "no POST /v2/jobs/search"),
-        ("GET", "process-instances/1", 501, "commands, user tasks and forms"),
+        ("POST", "process-instances/suspension", 501, "no POST /v2/process-instances/suspension"),
+        ("POST", "jobs/batch-update", 501, "no POST /v2/jobs/batch-update"),
+        ("GET", "roles/1", 501, "Engine REST routes"),
         ("POST", "resources/1/deletion", 501, "keeps every version"),
         ("GET", "deployments", 405, "takes POST"),
         ("POST", "jobs/abc/completion", 400, "'abc' is not a key"),
@@ -194,7 +194,7 @@ def test_no_json_makes_a_route_fail_unexpectedly(rest):
     )
     @given(st.sampled_from(sorted(ROUTES)), st.dictionaries(names, values, max_size=2))
     def check(route, body):
-        method, path = route.format(key=key).split(" /")
+        method, path = route.format(key=key, name=key).split(" /")
         assert rest.http.request(method, path, json=body).status_code != 500
 
     check()

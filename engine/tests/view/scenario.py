@@ -75,6 +75,19 @@ class ViewScenario(Scenario):
         assert response.status == 200, response.detail
         return json.loads(response.body)
 
+    def call(self, route, name="", query="", **body):
+        """Make a request below /v2, as a node passes it on."""
+        call = ClientRequest("GET", f"v2/{name}?{query}", json.dumps(body).encode(), None, rest_route=route)
+        return respond(self.view, call)
+
+    def read(self, route, name="", query="", **body):
+        response = self.call(route, name, query, **body)
+        assert response.status == 200, response.detail
+        return json.loads(response.body)
+
+    def find(self, resource, **conditions):
+        return self.read(f"POST /{resource}/search", filter=conditions)["items"]
+
     def keys(self, path="instances", **parameters):
         return [int(item["key"]) for item in self.ask(path, **parameters)["items"]]
 

@@ -1,0 +1,24 @@
+"""Finds a start form that is a part of its model's file."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.bpmn import document
+
+if TYPE_CHECKING:
+    from flowplane_engine.bpmn.document import XmlElement
+
+_PREFIX: Final = "camunda-forms:bpmn:"
+
+
+def find_embedded_start_form(process: XmlElement) -> tuple[str, str] | None:
+    """Return the id and the schema of the form that a start event of this process names."""
+    starts = document.children(process, "startEvent")
+    keys = {
+        document.attribute(it, "formKey") for start in starts for it in document.extensions(start, "formDefinition")
+    }
+    for form in document.extensions(process, "userTaskForm"):
+        if _PREFIX + (form_id := document.attribute(form, "id")) in keys:
+            return form_id, document.text(form)
+    return None

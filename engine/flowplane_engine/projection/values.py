@@ -1,0 +1,33 @@
+"""The values of variables: how they are stored, and their one spelling for searches."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+# Of a longer value, `variables` has the start. `large_values` has all of it while the disk has room.
+MAX_VALUE_BYTES: Final = 64 * 1024
+_STRING: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+
+
+def compact_json(text: str) -> str:
+    """Return JSON without spaces and needless escapes. Numbers keep their digits, and a cut value stays as it is."""
+    with suppress(msgspec.DecodeError, RecursionError):
+        text = msgspec.json.format(text, indent=-1)
+        if "\\" in text:
+            return _STRING.sub(lambda found: msgspec.json.encode(msgspec.json.decode(found[0])).decode(), text)
+    return text
+
+
+def store_value(value: msgspec.Raw) -> str:
+    """Return a variable's JSON as it is stored. Clients escape strings in different ways, and a search needs one."""
+    if len(value) <= MAX_VALUE_BYTES and "\\" not in (text := str(value, "utf-8", "ignore")):
+        return text
+    content = bytes(memoryview(value)[:MAX_VALUE_BYTES])
+    if content.startswith(b'"') and b"\\" in content:
+        with suppress(msgspec.DecodeError):
+            content = msgspec.json.encode(msgspec.json.decode(content))
+    return content.decode(errors="ignore")
