@@ -18,6 +18,7 @@ from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.copying import copy_backup, copy_cluster
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
@@ -113,9 +114,9 @@ def _run_step(steps: _Steps) -> ReconcileResult:
         result = results.temporary_failure(inputs, observed, waiting, error)
         return replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.UNWATCHED_SECONDS))
     step = StepKind(steps.move.step)
-    seconds = FENCE_TIME.total_seconds() if step is StepKind.FENCE else delays.WAITING_SECONDS if waits_for else 0.0
-    if waiting.step is step is StepKind.FENCE:
-        seconds -= (inputs.now - steps.move.step_since).total_seconds()
+    seconds = delays.WAITING_SECONDS if waits_for else 0.0
+    if waits_for and step is StepKind.FENCE:
+        seconds = (steps.move.step_since + FENCE_TIME - inputs.now).total_seconds()
     return ReconcileResult(observed, planner.Wait(step), waits_for=waits_for, due_in_seconds=seconds)
 
 
@@ -197,16 +198,22 @@ class _Steps:
         # An engine that may still be serving is stopped only once something can replace it.
         self._require_source()
         progress.raise_placement(row, move)
-        extra_time = EXTRA_TIME_WITHOUT_STORE
-        with suppress(Temporary):
-            address.write_owner(bucket_of(row.region), row.pk, move.number)
-            extra_time = timedelta()
-        previous = executor.previous_store_of(row.region_id)
-        if previous and Cluster.objects.filter(is_changing_store(), pk=row.pk):  # the engine may still use that
-            with suppress(Temporary):
-                address.write_owner(StoreClient(previous, RECONCILE_TIMEOUT), row.pk, move.number)
+        extra_time = timedelta() if self._write_owners() else EXTRA_TIME_WITHOUT_STORE
         progress.advance(row, move, StepKind.FENCE, step_since=Now() + extra_time)
         return None
+
+    def _write_owners(self) -> bool:
+        """Tell each store that the old engine may use. Return whether all have answered."""
+        row, previous = self._row, executor.previous_store_of(self._row.region_id)
+        stores: list[Callable[[], Bucket]] = [lambda: bucket_of(row.region)]
+        if previous and Cluster.objects.filter(is_changing_store(), pk=row.pk):
+            stores.append(lambda: StoreClient(previous, RECONCILE_TIMEOUT))
+        answers = 0
+        for connect in stores:
+            with suppress(Temporary):
+                address.write_owner(connect(), row.pk, self.move.number)
+                answers += 1
+        return answers == len(stores)
 
     def _is_blocked(self) -> bool:
         """Whether something may still be deleted in the target, or the source's store is not complete yet."""
@@ -250,8 +257,17 @@ class _Steps:
         """The other backups follow once the cluster serves."""
         if not self._copy(self._first_backup):
             return _COPYING
+        self._delete_abandoned_points()
         progress.switch_region(self._row, self.move, self._first_backup)
         return None
+
+    def _delete_abandoned_points(self) -> None:
+        """A recovery cannot wait for the cleanup of what an unfenced engine has archived in the target."""
+        row, target = self._row, self.move.target_id
+        departure = row.moves.filter(old_region=target).exclude(switched_at=None).order_by("switched_at").last()
+        if departure and departure.reads_second_site and departure.backup and not shares_store(row.region_id, target):
+            with suppress(Permanent):  # Object Lock must not keep the cluster down
+                LogArchive(self._backend.bucket(), row.pk).delete_points_after(departure.backup.taken_at)
 
     def _copy_all(self) -> str | None:
         row = self._row

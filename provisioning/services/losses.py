@@ -13,7 +13,7 @@ from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
-from provisioning.services.moves.warnings import describe_move
+from provisioning.services.moves.warnings import describe_lost_labels, describe_move
 from provisioning.services.validation import Changes
 
 _FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
@@ -138,18 +138,13 @@ def count_lost_backups(row: Cluster, changes: Changes) -> int:
     return len(surplus_backups(row, kept=kept - 1).union(too_old.values_list("pk", flat=True)))
 
 
-def describe_lost_labels(operation: Operation) -> tuple[str, ...]:
+def warn_of_backup_labels(operation: Operation) -> tuple[str, ...]:
     """Warn if a backup's data goes to a region with fewer labels. Older clusters have not stored what they require."""
     row = operation.cluster
     if operation.kind not in (OperationKind.CREATE, OperationKind.RESTORE_BACKUP) or row.data_source is None:
         return ()
-    source = row.data_source.cluster.region
-    missing = ", ".join(sorted(set(source.labels) - set(row.region.labels)))
-    warning = (
-        f"The region “{row.region_id}” lacks {missing}, which the original’s region “{source.slug}” has. Check that "
-        "the data may go there."
-    )
-    return (warning,) if missing else ()
+    warning = describe_lost_labels(row.data_source.cluster.region, row.region)
+    return (warning,) if warning else ()
 
 
 def _describe_backups(count: int, when: str) -> tuple[str, ...]:

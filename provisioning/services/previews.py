@@ -20,7 +20,7 @@ from provisioning.domain.releases import is_managed
 from provisioning.models import Backup, Operation
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
-from provisioning.services.losses import describe_lost_labels, find_losses
+from provisioning.services.losses import find_losses, warn_of_backup_labels
 from provisioning.services.operations import Changes
 from provisioning.services.release_changes import can_change_back
 from provisioning.services.undo import (
@@ -87,7 +87,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
         can_undo_release = can_change_back(operation.cluster)
         footprint = load_footprint(operation.cluster_id)
-        lost_labels = describe_lost_labels(operation)  # the rollback removes a pinned backup
+        lost_labels = warn_of_backup_labels(operation)  # the rollback removes a pinned backup
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:

@@ -144,6 +144,14 @@ class LogArchive:
         content = json.dumps(document, separators=(",", ":")).encode()
         self._bucket.write(f"{self._cluster_id}/1/{number}/manifest.json", content)
 
+    def delete_points_after(self, at: datetime) -> None:
+        """Delete the later restore points. The cleanup then deletes their segments."""
+        prefix = f"{self._cluster_id}/points/"
+        days = (day for day in self._bucket.folders(prefix) if day >= day_of(at))
+        found = (version for day in days for version in self._bucket.versions(f"{prefix}{day}/"))
+        if later := [it for it in found if (point := parse_point(it.key)) and point.taken_at > at]:
+            self._bucket.delete(later)
+
     @_limit_readers()
     def has_erasures(self) -> bool:
         """Return whether the engine has stored erasures, which every restore must apply. One request."""

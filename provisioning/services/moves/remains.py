@@ -16,9 +16,9 @@ from common.errors import ControlPlaneError
 from provisioning import executor, workqueue
 from provisioning import selectors as read
 from provisioning.backends.engine.copying import CopyUnfinished, FolderCopy
-from provisioning.domain.enums import OPEN_STATES, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Backup, Move, Region
+from provisioning.models import Move, Region
 from provisioning.models.stores import FolderRole
 from provisioning.selectors.moves import bucket_of
 from provisioning.services import deletion_reports, orphans, stale_database
@@ -125,8 +125,12 @@ def _record_engine_gone(move: Move) -> None:
     # A delayed request may have sealed the engine after its move was abandoned.
     workqueue.enqueue(move.cluster_id)
     _save(move, has_old_engine=False)
-    if move.backup_id and not move.is_recovery:
-        Backup.objects.filter(pk=move.backup_id, state=BackupState.COMPLETED).update(state=BackupState.REMOVING)
+    if move.backup and not move.is_recovery:
+        # Only the final backup of the last completed move stays.
+        first = move.backup.number
+        outdated = Q(number__lte=first) if move.switched_at else Q(number__in=(first, first + 1))
+        backups = move.cluster.backups.filter(outdated, reason=BackupReason.FOR_MOVE, state=BackupState.COMPLETED)
+        backups.update(state=BackupState.REMOVING)
 
 
 def _copy_rest(move: Move) -> None:

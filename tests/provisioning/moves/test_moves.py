@@ -73,6 +73,7 @@ def test_a_cluster_moves_away_and_back_with_its_address_and_backups(alice, clust
     assert run_until(move("pretend")).state == "succeeded"
     assert_stays(cluster, region, other)
     assert dns.records == {}
+    assert cluster.backups.get(reason="for_move", state="completed") == reloaded(cluster).data_source
 
 
 def test_moving_back_waits_until_the_old_data_is_gone(cluster, region, other, move):

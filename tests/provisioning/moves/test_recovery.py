@@ -12,6 +12,7 @@ from provisioning import selectors, services
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import NoCapacity, RegionUnreachable
 from provisioning.models import Cluster, Move, Region
+from provisioning.reconciler import moving
 from provisioning.selectors import moves
 from provisioning.services import regions
 from provisioning.services.moves.requests import recover_cluster
@@ -174,3 +175,27 @@ def test_a_cluster_that_cannot_start_is_recovered_once_more(alice, cluster, regi
     again = recover_cluster(actor=alice.actor, cluster_id=cluster.pk, region="pretend")
     clear_remains()
     assert (run_until(again).state, serves(region, cluster)) == ("succeeded", True)
+
+
+def test_the_fence_waits_longer_if_the_previous_store_is_silent(cluster, region, archived_at, settings, monkeypatch):
+    def refuse(*_):
+        raise Temporary("Down.")
+
+    settings.REGION_STORES = settings.REGION_STORES | {"pretend": {**settings.BACKUP_STORE, "bucket": "new"}}
+    monkeypatch.setattr(moving, "StoreClient", refuse)
+    run_until(declare(region), "fence")
+    assert Move.objects.get().step_since > database_now()
+
+
+def test_a_recovery_into_the_former_region_drops_the_abandoned_points(alice, cluster, region, other, archived_at):
+    archived, other.faults["start"] = set(region.store.objects), [NoCapacity("Full.")] * 100
+    run_until(declare(region), "switch_region")
+    reconcile_now(cluster, 4)
+    Move.objects.update(reads_second_site=True, needs_copy=False)
+    abandoned = region.add_point(cluster.pk, database_now())
+    bring_back(region)
+    act_on_region("declare-back", "pretend")
+    again = recover_cluster(actor=alice.actor, cluster_id=cluster.pk, region="pretend")
+    clear_remains()
+    assert run_until(again).state == "succeeded"
+    assert region.store.objects.keys() & {abandoned, *archived} == archived
