@@ -88,7 +88,8 @@ class ResourceMeter:
 
 def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
     """Return the largest processes, and all that are paused or have a stopped instance."""
-    uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for state in states for it in state.latest}
+    ids = dict.fromkeys(state.processes.read_id(key) for state in states for key in state.processes)
+    uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for it in ids}
     for state in states:
         for (process_id,), count in state.pages.count("trees").items():
             use, size = uses[process_id], state.pages.count("tree bytes")[process_id,]

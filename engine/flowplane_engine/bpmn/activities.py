@@ -10,6 +10,7 @@ import msgspec
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem
+from flowplane_engine.bpmn.bindings import read_binding, read_form_binding
 from flowplane_engine.bpmn.graph import Behavior, Call, DecisionCall, Job, Loop, Mapping
 from flowplane_engine.bpmn.source import NULL
 from flowplane_engine.feel import Expression
@@ -76,9 +77,9 @@ def read_business_rule_task(source: Source, xml: XmlElement, element: Element) -
     decision_id, name = document.attribute(called, "decisionId"), document.attribute(called, "resultVariable")
     if not decision_id or not name:
         source.problems.add(xml, "needs a decision id and a result variable")
-    _check_binding(source, xml, called)
+    binding = read_binding(source, xml, called)
     element.behavior = Behavior.DECIDE
-    element.decision = DecisionCall(source.read_value(xml, "a decision id", decision_id), name)
+    element.decision = DecisionCall(source.read_value(xml, "a decision id", decision_id), name, binding)
 
 
 def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
@@ -86,6 +87,7 @@ def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
     element.job.name, element.job.form_id = document.attribute(xml, "name"), read_form_id(xml)
+    element.job.form_binding = read_form_binding(source, xml)
     for extension_name, names in (_NATIVE_USER_TASK_HEADERS if is_native else _USER_TASK_HEADERS).items():
         extension = document.extension(xml, extension_name)
         for name in names if extension is not None else ():
@@ -135,16 +137,10 @@ def read_call(source: Source, xml: XmlElement, element: Element) -> None:
     process_id = "" if called is None else document.attribute(called, "processId")
     if not process_id:
         source.problems.add(xml, "does not specify which process it calls")
-    if called is not None:
-        _check_binding(source, xml, called)
+    binding = None if called is None else read_binding(source, xml, called)
     returns_all = called is None or document.flag(called, "propagateAllChildVariables", default=True)
     passes_all = called is None or document.flag(called, "propagateAllParentVariables", default=True)
-    element.call = Call(source.read_value(xml, "a process id", process_id), returns_all, passes_all)
-
-
-def _check_binding(source: Source, xml: XmlElement, called: XmlElement) -> None:
-    if document.attribute(called, "bindingType") not in ("", "latest"):
-        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
+    element.call = Call(source.read_value(xml, "a process id", process_id), returns_all, passes_all, binding)
 
 
 def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> Loop:

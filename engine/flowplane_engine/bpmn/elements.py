@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import activities, document, events
 from flowplane_engine.bpmn.ad_hoc import read_ad_hoc
+from flowplane_engine.bpmn.bindings import read_form_binding
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.problems import shorten
 
@@ -87,6 +88,7 @@ def read_process(draft: Draft) -> None:
     draft.process.version_tag = document.read_version_tag(draft.xml)
     if (start := draft.process.root.start) is not None:
         draft.process.start_form_id = activities.read_form_id(draft.origins[start])
+        draft.process.start_form_binding = read_form_binding(draft.source, draft.origins[start])
 
 
 def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: int) -> None:

@@ -18,7 +18,7 @@ reader gives every element the same index again.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import Enum, StrEnum
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -53,6 +53,22 @@ class EventType(Enum):
     COMPENSATION = "compensation"
     TERMINATE = "terminate"
     CONDITIONAL = "conditional"
+
+
+class ResourceKind(StrEnum):
+    """What has versions. The log holds these values."""
+
+    PROCESS = "process"
+    DECISION = "decision"
+    DMN_FILE = "DMN file"
+    FORM = "form"
+
+
+@dataclass(frozen=True, slots=True)
+class Binding:
+    """Chooses another version than the latest: the newest with this tag, or without one that of the same deployment."""
+
+    tag: Expression | None
 
 
 class TimerKind(Enum):
@@ -111,13 +127,14 @@ class Mapping:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A job definition. `computed_headers` are evaluated when the job is created. User tasks have the last two."""
+    """A job definition. `computed_headers` are evaluated when the job is created. User tasks have form and name."""
 
     type: Expression
     retries: Expression
     headers: bytes = b"{}"
     computed_headers: dict[str, Expression] = field(default_factory=dict)
     form_id: str = ""
+    form_binding: Binding | None = None
     name: str = ""
 
 
@@ -133,6 +150,7 @@ class Call:
     process_id: Expression
     returns_all_variables: bool = True
     passes_all_variables: bool = True
+    binding: Binding | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -141,6 +159,7 @@ class DecisionCall:
 
     decision_id: Expression
     result_name: str
+    binding: Binding | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -261,6 +280,7 @@ class Process:
         start_events: those that a message, timer or signal triggers.
         start_form_id: the form that its start event without a trigger links.
         warnings: what it asks for that will not be done; only while it is being deployed.
+        bound: the versions in its deployment that its bindings may ask for (`core.bindings`); given at deployment.
         resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
@@ -278,6 +298,8 @@ class Process:
     version_tag: str = ""
     start_form_id: str = ""
     warnings: list[ModelWarning] = field(default_factory=list)
+    start_form_binding: Binding | None = None
+    bound: dict[str, int] = field(default_factory=dict)
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
 

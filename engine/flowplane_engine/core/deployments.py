@@ -5,16 +5,18 @@ from __future__ import annotations
 import zlib
 from collections import Counter
 from dataclasses import dataclass
+from itertools import compress
 from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import astuple, replace
 
 from flowplane_engine.bpmn.cron import is_cron
-from flowplane_engine.bpmn.graph import Element, EventType, Process
+from flowplane_engine.bpmn.graph import Element, EventType, Process, ResourceKind
 from flowplane_engine.bpmn.reader import ModelError
+from flowplane_engine.core.bindings import has_bound_calls, list_targets, name_target, warn_of_forms
 from flowplane_engine.core.events import ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
-from flowplane_engine.core.formats import CONDITIONS_FORMAT, DECISIONS_FORMAT, require_format
+from flowplane_engine.core.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT, DECISIONS_FORMAT, require_format
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -35,6 +37,8 @@ if TYPE_CHECKING:
 
 
 Model: TypeAlias = Process | DecisionFile | Form
+# An id from an expression binds a process to all others of its kind.
+_MAX_BOUND_VERSIONS = 100_000
 _KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
 
 
@@ -69,16 +73,53 @@ class Deployments:
                 read += [(name, model) for model in checked.get(content) or read_models(name, content)]
             except ModelError as error:
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
-        changed = [(name, model) for name, model in read if not self._is_known(model)]
+        changed = self._find_changed(read)
         _check_deployment([model for _, model in read], [model for _, model in changed])
         waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
+        if any(isinstance(it, Process) and has_bound_calls(it) for _, it in changed):
+            require_format(self._tokens, CONTROLS_FORMAT, max_format, "Bindings of processes and decisions")
         require_format(self._tokens, max((_format_of(model) for _, model in changed), default=1), max_format)
         for name, model in changed:
             if isinstance(model, Process):
                 self._install(name, model, waits[model.id])
             else:
                 self._install_resource(model)
-        return [Deployed(self._find_latest(model), name, model.warnings) for name, model in read]
+        return [self._describe(name, model) for name, model in read]
+
+    def _describe(self, name: str, model: Model) -> Deployed:
+        latest = self._find_latest(model)
+        of_forms = warn_of_forms(self._state, latest) if isinstance(latest, Process) else []
+        return Deployed(latest, name, [*of_forms, *model.warnings])
+
+    def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
+        """Return what gets a new version, and bind the processes. A new version of what one is bound to changes it."""
+        catalogue = self._state.catalogue
+        versions: dict[str, int] = {}
+        is_new = [not self._is_known(model) for _, model in read]
+        for index, (_, model) in enumerate(read):
+            if is_new[index]:
+                versions |= {name_target(*it): catalogue.next_version(*it) for it in _list_callable(model)}
+            else:
+                versions |= {name_target(*it[:2]): it[2] for it in catalogue.deployed[self._find_latest(model).key]}
+        users: dict[str, list[tuple[int, Process]]] = {}
+        count = 0
+        for index, (name, model) in enumerate(read):
+            if isinstance(model, Process):
+                for target in list_targets(name, model, versions):
+                    users.setdefault(target, []).append((index, model))
+                    count += 1
+            if count > _MAX_BOUND_VERSIONS:
+                reason = f"The processes of a deployment can be bound to {_MAX_BOUND_VERSIONS:,} versions in all."
+                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{reason} Deploy fewer at a time.")
+        pending = list(users)
+        while pending:
+            for index, process in users.get(target := pending.pop(), ()):
+                process.bound[target] = versions[target]
+                if not is_new[index] and self._state.latest[process.id].bound.get(target) != versions[target]:
+                    is_new[index], own = True, name_target(ResourceKind.PROCESS, process.id)
+                    versions[own] = catalogue.next_version(ResourceKind.PROCESS, process.id)
+                    pending.append(own)
+        return list(compress(read, is_new))
 
     def _find_latest(self, model: Model) -> Process | DecisionFile | AddForm:
         match model:
@@ -97,28 +138,28 @@ class Deployments:
         if isinstance(latest, DecisionFile):
             # Another file may have taken over one of its decisions.
             decisions = self._state.resources.latest_decisions
-            if any(decisions[decision.id] is not decision for decision in latest.decisions):
+            if any(decisions[decision.id].key != decision.key for decision in latest.decisions):
                 return False
         return _content_of(latest) == _content_of(model)
 
     def _install_resource(self, model: DecisionFile | Form) -> None:
-        deployed, key = self._state.resources, self._state.next_key()
+        next_version, key = self._state.catalogue.next_version, self._state.next_key()
         resource: AddResource
         if isinstance(model, Form):
-            resource = AddForm(key, _next_version(deployed.latest_forms.get(model.id)), model.content, model.id)
+            resource = AddForm(key, next_version(ResourceKind.FORM, model.id), model.content, model.id)
         else:
             decisions = {
-                decision.id: (key + index, _next_version(deployed.latest_decisions.get(decision.id)))
+                decision.id: (key + index, next_version(ResourceKind.DECISION, decision.id))
                 for index, decision in enumerate(model.decisions)
             }
-            version = _next_version(deployed.latest_files.get(model.id))
+            version = next_version(ResourceKind.DMN_FILE, model.id)
             resource = AddDecisions(key + len(decisions), version, model.xml, decisions)
         self.add_resource(resource)
         self._tokens.send(ALL_OTHERS, resource)
 
     def add_resource(self, resource: AddResource) -> None:
         """Add a version of a DMN file or a form."""
-        if resource.key not in self._state.resources.by_key:
+        if not self._state.catalogue.has_had(resource.key):
             self._tokens.emit(ResourceDeployed(resource))
 
     def find_decision(self, decision_id: str, decision_key: int) -> Decision:
@@ -165,9 +206,16 @@ class Deployments:
         if previous is not None:
             for wait in state.instances[previous.key].waits:
                 self._tokens.emit(WaitEnded(wait.key))
-        key, version = state.next_key(), _next_version(previous)
+        key, version = state.next_key(), state.catalogue.next_version(ResourceKind.PROCESS, process.id)
         request = AddProcess(
-            key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
+            key,
+            version,
+            process.id,
+            resource_name,
+            process.xml,
+            process.element_ids,
+            process.start_messages,
+            process.bound,
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -181,7 +229,7 @@ class Deployments:
         self._add(process)
 
     def _add(self, process: AddProcess) -> None:
-        if process.key not in self._state.processes:
+        if not self._state.catalogue.has_had(process.key):
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 
     def find_process(self, process_id: str, version: int, process_key: int) -> Process:
@@ -192,21 +240,23 @@ class Deployments:
         """
         state = self._state
         if process_key:
-            process = state.processes.get(process_key)
+            process = None if process_key in state.catalogue.deleted else state.processes.get(process_key)
             description = f"with the key {process_key}"
         elif version < 1:
             process = state.latest.get(process_id)
             description = f"with the id {process_id!r}"
         else:
-            process = state.processes.get(state.processes.by_number.get((process_id, version), 0))
+            process = state.processes.get(state.catalogue.list_keys(ResourceKind.PROCESS, process_id).get(version, 0))
             description = f"with the id {process_id!r} in version {version}"
         if process is None:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")
         return process
 
 
-def _next_version(previous: Process | DecisionFile | Decision | AddForm | None) -> int:
-    return 1 if previous is None else previous.version + 1
+def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:
+    if isinstance(model, DecisionFile):
+        return [(ResourceKind.DECISION, it.id) for it in model.decisions]
+    return [(ResourceKind.FORM if isinstance(model, Form) else ResourceKind.PROCESS, model.id)]
 
 
 def _content_of(model: Model | AddForm) -> bytes:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from flowplane_engine.core import user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.controls import change_controls, purge_log
+from flowplane_engine.core.deletions import delete_resource
 from flowplane_engine.core.deployments import Deployed
 from flowplane_engine.core.documents import NO_VARIABLES, join
 from flowplane_engine.core.due_items import DueItemFailed
@@ -69,6 +70,11 @@ class Engine(EngineBase):
         deployed = self._deployments.deploy(resources, max_format)
         self._execution.run()
         return deployed
+
+    def delete_resource(self, key: int, max_format: int = LATEST_FORMAT) -> None:
+        """Delete a version of a process, a DMN file or a form."""
+        delete_resource(self._tokens, self._catcher, key, max_format)
+        self._execution.run()
 
     def pause_process(self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True) -> None:
         """Hold the jobs, timers and postponed steps of a process in all versions, or release them."""

@@ -11,6 +11,7 @@ from flowplane_engine.core.added_partitions import add_partition, adopt_partitio
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.conditions import Conditions
 from flowplane_engine.core.controls import adopt_controls
+from flowplane_engine.core.deletions import adopt_deletion
 from flowplane_engine.core.deployments import Deployments
 from flowplane_engine.core.due_items import DueItemFailed, DueItems
 from flowplane_engine.core.events import (
@@ -189,6 +190,8 @@ class EngineBase:
             case requests.AddDecisions() | requests.AddForm():
                 self._tokens.written_bytes += len(request.content)
                 self._deployments.add_resource(request)
+            case requests.DeleteResource():
+                adopt_deletion(self._tokens, request.key)
             case requests.Subscribe():
                 self._messages.subscribe(request)
             case requests.Unsubscribe():

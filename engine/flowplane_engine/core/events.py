@@ -50,7 +50,7 @@ class ProcessDeployed(Event, tag=1):
     """A version of a process. `element_ids` names its elements in the order of their indexes.
 
     `start_messages` has the names of the messages that start it, each with its start event. A name may come from an
-    expression, which must not be evaluated again when the log is read.
+    expression, which must not be evaluated again when the log is read. For `bound`, see `core.bindings`.
     """
 
     key: int
@@ -60,6 +60,7 @@ class ProcessDeployed(Event, tag=1):
     xml: bytes
     element_ids: list[str]
     start_messages: dict[str, int] = {}
+    bound: dict[str, int] = {}
 
 
 class InstanceStarted(Event, tag=2):

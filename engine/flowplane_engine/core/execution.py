@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.bindings import choose_decision, choose_form, choose_process
 from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, merge
 from flowplane_engine.core.events import (
@@ -206,7 +207,7 @@ class Execution:
             values = {name: value.evaluate(context) for name, value in job.computed_headers.items()}
             computed = {name: as_text(value) for name, value in values.items() if value is not None}
             headers = merge(job.headers, encode_json(computed))
-        if job.form_id and (form := self._state.resources.latest_forms.get(job.form_id)):
+        if job.form_id and (form := choose_form(self._state, element.process, job.form_id, job.form_binding)):
             headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)
@@ -227,7 +228,7 @@ class Execution:
         call = element.decision
         assert call is not None
         decision_id: str = call.decision_id.evaluate(context, "string")
-        decision = self._state.resources.latest_decisions.get(decision_id)
+        decision = choose_decision(self._state, element, decision_id, context)
         if decision is None:
             reason = f"No decision with the id {decision_id!r} is deployed."
             raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
@@ -254,7 +255,7 @@ class Execution:
         call = element.call
         assert call is not None
         process_id: str = call.process_id.evaluate(context, "string")
-        process = self._state.latest.get(process_id)
+        process = choose_process(self._state, element, process_id, context)
         if process is None:
             raise CannotContinue(
                 IncidentReason.PROCESS_NOT_FOUND, f"No process with the id {process_id!r} is deployed."

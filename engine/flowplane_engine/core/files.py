@@ -45,3 +45,13 @@ def _read_form(content: bytes) -> Form:
     if not isinstance(form_id, str) or not form_id.strip() or not form_id.isprintable():
         raise ModelError(["The form has no id."])
     return Form(form_id.strip(), content)
+
+
+def read_form_tag(content: bytes) -> str:
+    """Return the version tag of a deployed form, or ""."""
+    try:
+        tag = json.loads(content).get("versionTag")
+    except (ValueError, RecursionError):
+        # A replay may have less of the stack left than the deployment had.
+        return ""
+    return tag.strip() if isinstance(tag, str) else ""

@@ -27,6 +27,19 @@ def count_instances(state: State) -> int:
     return len(list_roots(state)) + sum(state.pages.count("trees").values())
 
 
+def count_users(state: State, process_key: int) -> int:
+    """Count the trees that need a version: also for a call, or to compensate what they did before a migration."""
+
+    def uses(instance: ElementInstance) -> bool:
+        return instance.element.process.key == process_key or any(map(uses, instance.kept.values()))
+
+    if process_key not in state.processes:
+        return 0
+    candidates = (it for it in state.instances.values() if it.rare_fields or it.element.scope is None)
+    roots = {it.root.key for it in candidates if uses(it)} - {process_key}
+    return len(roots) + state.pages.count("versions").get((str(process_key),), 0)
+
+
 def count_waits(states: Iterable[State]) -> Counter[str]:
     """Count the waits by the names of their classes."""
     counts: Counter[str] = Counter()

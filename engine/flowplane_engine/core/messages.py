@@ -209,7 +209,7 @@ class MessageBroker:
                 return
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
-            names = self._state.latest[process_id].start_messages
+            names = latest.start_messages if (latest := self._state.latest.get(process_id)) else {}
             oldest = [it for name in names for it in islice(self._buffered(process_id, (name, correlation_key)), 1)]
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])

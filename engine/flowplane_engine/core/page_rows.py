@@ -151,6 +151,7 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
     entries.append((common_digest("trees", root_id), 0, root.key))
     tallies: list[Tally] = [(("trees",), (root_id,), 1), (("elements",), (), len(ids))]
     tallies.append((("tree bytes",), (root_id,), page.tree_size))
+    tallies += [(("versions",), (str(key),), 1) for key in {it.process_key for it in page.instances}]
     if root.correlation_key:
         entries.append((digest("locks", root_id, root.correlation_key), 0, root.key))
     for wait in page.waits:

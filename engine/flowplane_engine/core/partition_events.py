@@ -116,6 +116,10 @@ class SealChanged(Event, tag=46):
 
 
 class ResourceDeleted(Event, tag=47):
-    """A version of a process, a DMN file with its decisions, or a form is gone. Each partition's log has this."""
+    """A version of a process, a DMN file with its decisions, or a form is gone. Each partition's log has this.
+
+    `is_in_use`: an instance has started here meanwhile. It keeps its model, which a repetition of this event frees.
+    """
 
     key: int
+    is_in_use: bool = False

@@ -10,11 +10,13 @@ from weakref import WeakValueDictionary
 
 from msgspec.structs import asdict, replace
 
-from flowplane_engine.bpmn.graph import Process
+from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.graph import Process, ResourceKind
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core.requests import AddPackedProcess
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.catalogue import Catalogue
     from flowplane_engine.core.snapshot_rows import ProcessRow
 
 # A compiled model refers to itself, so only the garbage collector frees it. That seldom runs by itself in a node.
@@ -24,14 +26,11 @@ MODEL_FACTOR: Final = 3
 
 
 class ProcessVersions(Mapping[int, Process]):
-    """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it.
+    """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it."""
 
-    Attributes:
-        by_number: their keys, by process id and version.
-    """
-
-    def __init__(self) -> None:
-        self.by_number: dict[tuple[str, int], int] = {}
+    def __init__(self, catalogue: Catalogue) -> None:
+        self._catalogue = catalogue
+        self._tags: dict[int, str] = {}
         self._packed: dict[int, ProcessRow] = {}
         self._compiled: WeakValueDictionary[int, Process] = WeakValueDictionary()
         self._compiled_bytes = 0
@@ -57,15 +56,26 @@ class ProcessVersions(Mapping[int, Process]):
     def add(self, row: ProcessRow) -> None:
         """Add a version."""
         self._packed[row.key] = replace(row, xml=zlib.compress(row.xml, 1))
-        self.by_number[row.process_id, row.version] = row.key
+        self._catalogue.add(row.key, [(ResourceKind.PROCESS, row.process_id, row.version)])
+
+    def remove(self, key: int) -> None:
+        """Free a version that no instance uses."""
+        del self._packed[key]
+        self._tags.pop(key, None)
+        self._compiled.pop(key, None)
 
     def read_id(self, key: int) -> str:
         """Return a version's process id."""
         return self._packed[key].process_id
 
-    def identify(self, key: int) -> tuple[str, int]:
-        """Return a version's process id and number."""
-        return self._packed[key].process_id, self._packed[key].version
+    def read_tag(self, key: int) -> str:
+        """Return a version's tag, without compiling it."""
+        if key not in self._tags:
+            row = self.read_row(key)
+            processes = document.children(document.parse_xml(row.xml), "process")
+            own = next(it for it in processes if document.attribute(it, "id") == row.process_id)
+            self._tags[key] = document.read_version_tag(own)
+        return self._tags[key]
 
     def read_row(self, key: int) -> ProcessRow:
         """Return a version as it was added."""
@@ -82,5 +92,6 @@ class ProcessVersions(Mapping[int, Process]):
         self._compiled_bytes += len(row.xml)
         process = restore_process(row.xml, row.process_id, row.element_ids, row.key, row.version)
         process.resource_name, process.start_messages = row.resource_name, row.start_messages
-        self._compiled[row.key] = process
+        process.bound = row.bound
+        self._compiled[row.key], self._tags[row.key] = process, process.version_tag
         return process

@@ -21,6 +21,7 @@ class AddProcess(_Request, tag=1):
     xml: bytes
     element_ids: list[str]
     start_messages: dict[str, int]
+    bound: dict[str, int] = {}
 
 
 class Subscribe(_Request, tag=2):
@@ -107,6 +108,12 @@ class AddPackedProcess(AddProcess, tag=11):
     """The same with `xml` compressed by zlib, because all versions together may not fit into memory otherwise."""
 
 
+class DeleteResource(_Request, tag=12):
+    """The first partition has deleted a version of a process, a DMN file or a form."""
+
+    key: int
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -119,4 +126,5 @@ PartitionRequest: TypeAlias = (
     | Controls
     | AddPartition
     | AddPackedProcess
+    | DeleteResource
 )

@@ -5,10 +5,13 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.graph import ResourceKind
+from flowplane_engine.core.files import read_form_tag
 from flowplane_engine.core.requests import AddDecisions, AddForm
 from flowplane_engine.dmn.reader import restore_file
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.catalogue import Catalogue
     from flowplane_engine.core.requests import AddResource
     from flowplane_engine.dmn.model import Decision, DecisionFile
 
@@ -23,9 +26,12 @@ class Resources:
         by_key: what was deployed. The other tables are made from this one.
         decisions: the file of each decision, by its key. Only the latest ones are kept compiled.
         forms: by their keys as text, which is how the headers of a user task have them.
+        tags: for the key of a file, the version tags of its decisions or its form, by their ids.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, catalogue: Catalogue) -> None:
+        self._catalogue = catalogue
+        self.tags: dict[int, dict[str, str]] = {}
         self.by_key: dict[int, AddResource] = {}
         self.decisions: dict[int, AddDecisions] = {}
         self._compile = lru_cache(_COMPILED_FILES)(self._read_file)
@@ -39,19 +45,50 @@ class Resources:
         self.by_key[resource.key] = resource
         if isinstance(resource, AddForm):
             self.forms[str(resource.key)] = self.latest_forms[resource.form_id] = resource
+            self._catalogue.add(resource.key, [(ResourceKind.FORM, resource.form_id, resource.version)])
+            self.tags[resource.key] = {resource.form_id: read_form_tag(resource.content)}
             return
         file = self._compile(resource.key)
         self.latest_files[file.id] = file
         for decision in file.decisions:
             self.decisions[decision.key], self.latest_decisions[decision.id] = resource, decision
+        names = [(ResourceKind.DECISION, it.id, it.version) for it in file.decisions]
+        self._catalogue.add(resource.key, [(ResourceKind.DMN_FILE, file.id, file.version), *names])
+        self.tags[resource.key] = {it.id: it.version_tag for it in file.decisions}
+
+    def remove(self, key: int) -> None:
+        """Remove a version that the catalogue has deleted. Where it was the latest, the one before takes its place."""
+        resource = self.by_key.pop(key)
+        del self.tags[key]
+        if isinstance(resource, AddForm):
+            del self.forms[str(key)], self.latest_forms[resource.form_id]
+            if latest := self._catalogue.find_latest(ResourceKind.FORM, resource.form_id):
+                self.latest_forms[resource.form_id] = self.forms[str(latest)]
+            return
+        self._compile.cache_clear()
+        file_id, _ = self._catalogue.identify(key)
+        if self.latest_files[file_id].key == key:
+            del self.latest_files[file_id]
+            if latest := self._catalogue.find_latest(ResourceKind.DMN_FILE, file_id):
+                self.latest_files[file_id] = self._compile(latest)
+        for decision_id, (decision_key, _) in resource.decisions.items():
+            del self.decisions[decision_key]
+            if latest := self._catalogue.find_latest(ResourceKind.DECISION, decision_id):
+                self.latest_decisions[decision_id] = self.read_decision(latest, decision_id)
+            else:
+                del self.latest_decisions[decision_id]
+
+    def read_decision(self, file_key: int, decision_id: str) -> Decision:
+        """Return a decision of a file."""
+        if (latest := self.latest_decisions[decision_id]).file.key == file_key:
+            return latest
+        return next(it for it in self._compile(file_key).decisions if it.id == decision_id)
 
     def find_decision(self, key: int) -> Decision | None:
         """Return a version of a decision."""
         if (resource := self.decisions.get(key)) is None:
             return None
-        latest = (self.latest_decisions[it] for it in resource.decisions)
-        found = next((it for it in latest if it.key == key), None)
-        return found or next(it for it in self._compile(resource.key).decisions if it.key == key)
+        return self.read_decision(resource.key, next(id_ for id_, it in resource.decisions.items() if it[0] == key))
 
     def _read_file(self, key: int) -> DecisionFile:
         resource = self.by_key[key]

@@ -53,6 +53,7 @@ def list_memory(state: State) -> rows.Tables:
         state.message_partitions,
         state.seal,
         start_keys=state.start_keys,
+        deleted=state.catalogue.deleted,
     )
 
 
@@ -93,7 +94,11 @@ def _load_definitions(tables: rows.Tables) -> State:
     latest = {}
     for process in rows.unpack(tables.processes, rows.PROCESSES):
         state.processes.add(process)
-        latest[process.process_id] = process.key
+        if process.key not in tables.deleted:
+            latest[process.process_id] = process.key
+    for key, names in tables.deleted.items():
+        state.catalogue.add(key, names)
+        state.catalogue.delete(key)
     for key in sorted(latest.values()):
         state.make_latest(state.processes[key])
     state.latest = {process_id: state.latest[process_id] for process_id in latest}

@@ -22,6 +22,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
     """
     for p in rows.unpack(tables.processes, rows.PROCESSES):
         yield e.ProcessDeployed(p.key, p.version, p.process_id, p.resource_name, p.xml, p.element_ids, p.start_messages)
+    yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
         yield from _list_instance_events(instance, tables.now)
     for wait in rows.unpack(tables.waits, rows.WAITS):

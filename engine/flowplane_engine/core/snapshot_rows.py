@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, BinaryIO, TypeAlias, TypeVar, cast
 import msgspec
 from msgspec.structs import astuple
 
+from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
@@ -46,6 +47,7 @@ class ProcessRow(_Row):
     element_ids: list[str]
     resource_name: str = ""
     start_messages: dict[str, int] = {}
+    bound: dict[str, int] = {}
 
 
 class InstanceRow(_Row):
@@ -194,6 +196,7 @@ class Tables(_Row):
     message_partitions: int = 0
     seal: Seal = NO_SEAL
     start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
+    deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.catalogue import Catalogue
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.instances import (
     ELEMENT_BYTES,
@@ -35,6 +36,7 @@ from flowplane_engine.core.partitioning import (
     partition_of_message,
 )
 from flowplane_engine.core.process_versions import ProcessVersions
+from flowplane_engine.core.requests import DeleteResource
 from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.seal import NO_SEAL
 from flowplane_engine.core.snapshot_rows import ProcessRow
@@ -74,8 +76,9 @@ class State(WaitTables):
         self.seal = NO_SEAL
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
-        self.resources = Resources()
-        self.processes = ProcessVersions()
+        self.catalogue = Catalogue()
+        self.resources = Resources(self.catalogue)
+        self.processes = ProcessVersions(self.catalogue)
         self.latest: dict[str, Process] = {}
         self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
@@ -165,6 +168,7 @@ class State(WaitTables):
             e.MessageReturned: lambda event: self.messages.mark_returned(event.key, event.process_id),
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
+            e.ResourceDeleted: self._delete_resource,
             e.ControlsChanged: self._change_controls,
             e.SealChanged: self._change_seal,
             e.LogPurged: self._purge_log,
@@ -195,13 +199,31 @@ class State(WaitTables):
             self.last_key = event.resource.key
         self.resources.add(event.resource)
 
+    def _delete_resource(self, event: e.ResourceDeleted) -> None:
+        if (key := event.key) in self.catalogue.deployed:
+            self.catalogue.delete(key)
+        if key in self.resources.by_key:
+            self.resources.remove(key)
+            return
+        process_id = self.processes.read_id(key)
+        if (latest := self.latest.get(process_id)) is not None and latest.key == key:
+            self._stop_starting(self.latest.pop(process_id))
+            if previous := self.catalogue.find_latest(ResourceKind.PROCESS, process_id):
+                self.make_latest(self.processes[previous])
+        self.instances.pop(key, None)
+        if not event.is_in_use:
+            self.processes.remove(key)
+
+    def _stop_starting(self, process: Process) -> None:
+        for name in process.start_messages:
+            del self.message_starts[name][process.id]
+        if not self.instances[process.key].waits:
+            del self.instances[process.key]
+
     def make_latest(self, process: Process) -> None:
         """Let a version take the place of the latest one."""
         if (previous := self.latest.get(process.id)) is not None:
-            for name in previous.start_messages:
-                del self.message_starts[name][process.id]
-            if not self.instances[previous.key].waits:
-                del self.instances[previous.key]
+            self._stop_starting(previous)
         self.latest[process.id] = process
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
@@ -348,6 +370,7 @@ class State(WaitTables):
         yield self.controls
         yield from self.resources.by_key.values()
         yield from self.processes.list_packed()
+        yield from map(DeleteResource, self.catalogue.deleted)
 
     def _add_partition(self, event: e.PartitionAdded) -> None:
         self.partitions = event.partition

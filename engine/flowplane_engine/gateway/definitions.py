@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.own_protocol import Found
@@ -31,9 +32,10 @@ class DefinitionCalls:
             return Found(_find_process(state, request.key).xml)
 
     async def get_start_form(self, request: Lookup) -> Found:
-        """Return the latest version of the form that a process's start event links."""
+        """Return the form that a process's start event links."""
         async with self._partition.reading() as state:
-            return describe_form(state.resources.latest_forms.get(_find_process(state, request.key).start_form_id))
+            process = _find_process(state, request.key)
+            return describe_form(choose_form(state, process, process.start_form_id, process.start_form_binding))
 
     async def get_form(self, request: Lookup) -> Found:
         """Return a version of a form."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from flowplane_engine.gateway.controls import ControlCalls
 from flowplane_engine.gateway.decisions import DecisionCalls
 from flowplane_engine.gateway.definitions import DefinitionCalls
+from flowplane_engine.gateway.deletions import DeletionCalls
 from flowplane_engine.gateway.deployments import DeploymentCalls
 from flowplane_engine.gateway.events import EventCalls
 from flowplane_engine.gateway.instances import InstanceCalls
@@ -24,6 +25,7 @@ Handlers: TypeAlias = dict[str, Callable[[Any], Any]]
 def partition_handlers(partition: Partition) -> Handlers:
     """Return the handlers that run their commands on this partition."""
     deployments = DeploymentCalls(partition)
+    deletions = DeletionCalls(partition)
     instances = InstanceCalls(partition)
     starts = StartCalls(partition)
     jobs = JobCalls(partition)
@@ -34,6 +36,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     return {
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
+        "DeleteResource": deletions.delete,
         "EvaluateDecision": DecisionCalls(partition).evaluate,
         "CreateProcessInstance": starts.create,
         "CreateProcessInstanceWithResult": starts.create_with_result,
@@ -53,6 +56,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "UpdateJobTimeout": jobs.update_timeout,
         # Those of `own_protocol`.
         "GetProcessXml": definitions.get_process_xml,
+        "CheckUnused": deletions.check_unused,
         "GetStartForm": definitions.get_start_form,
         "GetForm": definitions.get_form,
         "GetUserTask": tasks.get,

@@ -24,10 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.node.node import Node
 
-MISSING_FEATURES = {
-    "DeleteResource": "This engine keeps every version of a process: none can be deleted.",
-}
-
 
 def node_handlers(node: Node) -> Handlers:
     """Return handlers that answer every call on this node, wherever its partition is led."""
@@ -69,7 +65,7 @@ def methods(
 
 
 def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
-    reason = MISSING_FEATURES.get(name, f"This engine has no {name}.")
+    reason = f"This engine has no {name}."
 
     async def refuse(_: Message) -> Message:
         raise RpcError(RpcStatus.UNIMPLEMENTED, reason)

@@ -164,6 +164,7 @@ class PartitionPurge(OwnMessage):
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "GetProcessXml": (Lookup, Found),
+    "CheckUnused": (Lookup, Done),
     "GetStartForm": (Lookup, Found),
     "GetForm": (Lookup, Found),
     "GetUserTask": (Lookup, Found),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.formats import CONTROLS_FORMAT
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
 from flowplane_engine.gateway.arguments import limit_duration
+from flowplane_engine.gateway.own_protocol import Lookup
 from flowplane_engine.gateway.placement import Placement
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY
@@ -67,7 +68,15 @@ class Router:
             "Purge": lambda request: request.partition,
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
-        return {name: partial(self._route, name, choose) for name, choose in choices.items()}
+        routed: Handlers = {name: partial(self._route, name, choose) for name, choose in choices.items()}
+        return routed | {"DeleteResource": self._delete_resource}
+
+    async def _delete_resource(self, request: Any) -> Any:
+        """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
+        self._require_release("Deletions of resources")
+        for partition in self._node.replicas.keys() - {FIRST_PARTITION}:
+            await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
+        return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
 
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
         waits_ms = limit_duration(request.requestTimeout) if name == "CreateProcessInstanceWithResult" else 0
@@ -77,12 +86,14 @@ class Router:
         """An idempotency key has one home for ever, like a correlation key."""
         if not (key := IDEMPOTENCY_KEY.get()):
             return self._choose_next()
-        home = partition_of_message(key, self._node.layout.message_partitions)
-        if self._node.replicas[home].partition.room.find_common_format() < CONTROLS_FORMAT:
-            # An earlier release would ignore the key. Clients retry this status.
-            reason = "Idempotency keys need release 1.7.0 on all nodes. Try again after the upgrade."
+        self._require_release("Idempotency keys")
+        return partition_of_message(key, self._node.layout.message_partitions)
+
+    def _require_release(self, feature: str) -> None:
+        """Refuse what a leader of an earlier release would not understand, with a status that clients retry."""
+        if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
+            reason = f"{feature} need release 1.7.0 on all nodes. Try again after the upgrade."
             raise RpcError(RpcStatus.UNAVAILABLE, reason)
-        return home
 
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))

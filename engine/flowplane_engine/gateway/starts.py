@@ -115,7 +115,7 @@ class StartCalls:
             raise
 
     def _describe_first(self, first: FirstStart) -> dict[str, Any]:
-        return _describe(*first, *self._partition.engine.state.processes.identify(first.process_key))
+        return _describe(*first, *self._partition.engine.state.catalogue.identify(first.process_key))
 
 
 def _describe_new(instance: ElementInstance) -> dict[str, Any]:

@@ -14,6 +14,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.complete_job,
         Engine.complete_user_task,
         Engine.delete_messages,
+        Engine.delete_resource,
         Engine.deliver_message,
         Engine.evaluate_decision,
         Engine.fail_job,

@@ -1,4 +1,4 @@
-"""Deploys files, and reads deployed processes and forms."""
+"""Deploys and deletes files, and reads deployed processes and forms."""
 
 from __future__ import annotations
 
@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any, Final
 from multipart import MultipartError, MultipartSegment, PushMultipartParser, parse_options_header
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.gateway.methods import MISSING_FEATURES
+from flowplane_engine.gateway.deletions import HISTORY_REFUSAL
 from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.warnings import take_warnings
+from flowplane_engine.rest.bodies import Body
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import HttpResponse
 
@@ -121,13 +122,20 @@ def look_up(name: str, content_type: str = "application/json") -> RestHandler:
     return handle
 
 
-async def _refuse_deletion(_: RestRequest) -> None:
-    raise RpcError(RpcStatus.UNIMPLEMENTED, MISSING_FEATURES["DeleteResource"])
+class _DeletionBody(Body):
+    delete_history: bool = False
+
+
+async def _delete(request: RestRequest) -> dict[str, Any]:
+    if request.read(_DeletionBody).delete_history:
+        raise RpcError(RpcStatus.UNIMPLEMENTED, HISTORY_REFUSAL)
+    await request.call("DeleteResource", gateway.DeleteResourceRequest(resourceKey=request.key))
+    return {"resourceKey": str(request.key), "batchOperation": None}
 
 
 ROUTES: Final[RestRoutes] = {
     "POST /deployments": _deploy,
-    "POST /resources/{key}/deletion": _refuse_deletion,
+    "POST /resources/{key}/deletion": _delete,
     "GET /process-definitions/{key}/xml": look_up("GetProcessXml", "text/xml"),
     "GET /process-definitions/{key}/form": look_up("GetStartForm"),
     "GET /forms/{key}": look_up("GetForm"),

@@ -34,6 +34,10 @@ _BY_MESSAGE: Final = (
         "is nested too deeply|no function ",
         "Correct the expression in the model, migrate to the new version, and retry.",
     ),
+    *(
+        (kind, "is left of the deployment", "Deploy both together, migrate to the new version, and retry.")
+        for kind in ("process_not_found", "decision_not_found")
+    ),
     (
         "process_not_found",
         "^(?!No process with the id)",

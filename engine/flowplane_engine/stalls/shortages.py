@@ -79,7 +79,7 @@ def _list_others(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
             for it in use.processes
             if it.count
         ),
-        (use.models_size, models, "Deploy new versions less often."),
+        (use.models_size, models, "Delete the versions that nobody needs."),
     ]
 
 

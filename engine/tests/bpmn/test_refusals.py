@@ -106,9 +106,9 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         ),
         (
             element(
-                "callActivity", "x", extensions=tag("zeebe:calledElement", processId="a", bindingType="deployment")
+                "callActivity", "x", extensions=tag("zeebe:calledElement", processId="a", bindingType="versionTag")
             ),
-            "The call activity 'x' calls a version other than the latest, which is not supported yet.",
+            "The call activity 'x' has the binding versionTag, but no tag.",
         ),
         (
             catch("x", element("conditionalEventDefinition", "c")),

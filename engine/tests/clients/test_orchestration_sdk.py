@@ -20,6 +20,7 @@ from tests.bpmn.build import (
     service_task,
     signal,
     start,
+    tag,
     user_task,
 )
 from tests.dmn.build import DISCOUNT
@@ -106,6 +107,21 @@ def test_labels_reach_the_jobs_and_an_instruction_ends_the_instance(client, depl
         client.complete_job(job.job_key, data=models.JobCompletionRequest())
     with pytest.raises(errors.NotFoundError):
         client.cancel_process_instance(started.process_instance_key, data=models.CancelProcessInstanceRequest())
+
+
+def test_a_start_form_is_bound_and_resources_are_deleted(client, tmp_path):
+    link = tag("zeebe:formDefinition", formId="sdk-bound", bindingType="deployment")
+    (model := tmp_path / "a.bpmn").write_bytes(process(start(extensions=link), end(), process_id="sdk-bound"))
+    (form := tmp_path / "a.form").write_text('{"id": "sdk-bound"}')
+    key = client.deploy_resources_from_files([model, form]).processes[0].process_definition_key
+    form.write_text('{"id": "sdk-bound", "components": []}')
+    form_key = client.deploy_resources_from_files([form]).forms[0].form_key
+    assert client.get_start_process_form(key).version == 1
+
+    for it in (key, form_key):
+        assert client.delete_resource(it, data=models.DeleteResourceRequest()).resource_key == it
+        with pytest.raises(errors.NotFoundError):
+            client.delete_resource(it, data=None)
 
 
 def test_a_job_fails_is_changed_and_throws_an_error(client, deploy):

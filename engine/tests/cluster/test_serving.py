@@ -23,6 +23,7 @@ from tests.bpmn.build import (
     user_task,
 )
 from tests.cluster.nodes import Cluster
+from tests.core.partitions import key_at
 from tests.rest.client import Rest
 
 
@@ -236,3 +237,25 @@ def test_rest_finds_changes_and_completes_the_user_tasks_of_all_partitions(clust
             # A retry after an unclear outcome finds the task completed.
             assert second.send("POST", f"user-tasks/{task['userTaskKey']}/completion").status_code in (204, 404)
         assert first.post("user-tasks/search", filter=mine)["items"] == []
+
+
+def test_any_node_repeats_a_start_and_deletes_its_process_once_it_has_ended(cluster):
+    deploy(cluster, "once")
+
+    def send_everywhere(path, **members):
+        for node in cluster.nodes.values():
+            with Rest(node.port, retries=True) as rest:
+                rest.http.headers["Idempotency-Key"] = key_at(3)
+                yield rest.send("POST", path, **members)
+
+    def start_everywhere():
+        return [it.json() for it in send_everywhere("process-instances", processDefinitionId="once", tags=["a"])]
+
+    first, *repeats = start_everywhere()
+    assert (repeats, partition_of_key(int(first["processInstanceKey"]))) == ([first] * 2, 3)
+    deletion = f"resources/{first['processDefinitionKey']}/deletion"
+    assert [it.status_code for it in send_everywhere(deletion)] == [409] * 3
+
+    list(send_everywhere(f"process-instances/{first['processInstanceKey']}/cancellation"))
+    assert [it.status_code for it in send_everywhere(deletion)][1:] == [404] * 2
+    assert start_everywhere() == [first] * 3

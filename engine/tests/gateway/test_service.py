@@ -145,9 +145,15 @@ def test_low_disk_space_rejects_a_command_that_nobody_has_classified(harness):
         harness.run(harness.partition.submit(lambda: None))
 
 
-def test_unsupported_calls_are_refused_with_a_message(harness):
-    with refused(StatusCode.UNIMPLEMENTED, "none can be deleted"):
-        harness.gateway.DeleteResource(pb.DeleteResourceRequest(resourceKey=1))
+def test_a_resource_is_deleted_but_not_its_history(harness):
+    (deployed,) = harness.deploy(process(start(), end(), process_id="deleted"))
+    request = pb.DeleteResourceRequest(resourceKey=deployed.processDefinitionKey)
+    with refused(StatusCode.UNIMPLEMENTED, "deleteHistory"):
+        harness.gateway.DeleteResource(request.FromString(request.SerializeToString() + bytes([3 << 3, True])))
+
+    harness.gateway.DeleteResource(request)
+    with refused(StatusCode.NOT_FOUND, "No process"):
+        harness.start(process_id="deleted")
 
 
 def test_all_calls_except_health_checks_need_a_token(tmp_path):

@@ -54,9 +54,16 @@ def test_a_salvaged_partition_gets_the_processes_and_subscriptions_of_the_others
     assert node.waiting_instances() == {key for key in orders if partition_of_key(key) != 2}
 
 
+def start_with_keys(node):
+    request = pb.CreateProcessInstanceRequest(bpmnProcessId="once")
+    return [node.gateway.CreateProcessInstance(request, metadata=[("idempotency-key", it)]) for it in "abcdef"]
+
+
 def test_partitions_are_added_only_on_purpose_and_never_removed(node):
     node.deploy(RECEIVE)
     keys = [node.create({"order": f"order-{number}"}) for number in range(3)]
+    node.deploy(process(start(), end(), process_id="once"))
+    with_keys = start_with_keys(node)
     node.stop()
     for node.options in ((), ("--partitions", "30")):
         status, line = node.fail_to_start()
@@ -73,6 +80,7 @@ def test_partitions_are_added_only_on_purpose_and_never_removed(node):
     for number in range(8):
         node.gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey=f"order-{number}"))
     assert node.waiting_instances() == set(keys)
+    assert start_with_keys(node) == with_keys
     assert (set(map(partition_of_key, keys)), node.status()["format"]) == ({1, 2, 3, 4, 5}, 5)
 
 

@@ -82,7 +82,7 @@ def test_an_invalid_body_is_refused_with_its_reason_and_starts_nothing(rest, bod
         ("POST", "process-instances/suspension", 501, "no POST /v2/process-instances/suspension"),
         ("POST", "jobs/batch-update", 501, "no POST /v2/jobs/batch-update"),
         ("GET", "roles/1", 501, "Engine REST routes"),
-        ("POST", "resources/1/deletion", 501, "keeps every version"),
+        ("POST", "resources/1/deletion", 404, "No process, DMN file or form"),
         ("GET", "deployments", 405, "takes POST"),
         ("POST", "jobs/abc/completion", 400, "'abc' is not a key"),
         ("POST", f"jobs/{2**63}/completion", 400, "is not a key"),
