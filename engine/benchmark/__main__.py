@@ -21,6 +21,7 @@ from tempfile import TemporaryDirectory
 
 from benchmark.cluster import measure_cluster
 from benchmark.figures import Figure, table
+from benchmark.for_tests import measure_test_engine
 from benchmark.measuring import ROUNDS, run_callers, workers
 from benchmark.models import ONE_TASK, ORDER, model
 from benchmark.peers.comparison import measure_peers
@@ -67,6 +68,7 @@ def measure_memory(node: RunningNode, _: Namespace) -> list[Figure]:
 PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
+    "test-engine": measure_test_engine,
     "scaling": measure_scaling,
     "quota": measure_quota,
     "hot-path": measure_hot_path,

@@ -15,6 +15,7 @@ from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.settings import Settings, read_settings
 from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.testing.command import serve_tests
 
 
 def main() -> None:
@@ -29,7 +30,9 @@ def main() -> None:
     try:
         _choose_log_server(settings.log_server_program)
         folder = DataFolder(settings.data, settings.layout)
-        if settings.salvage:
+        if settings.is_test:
+            serve_tests(settings)
+        elif settings.salvage:
             _salvage(folder)
         else:
             _serve(settings, folder)

@@ -35,10 +35,13 @@ from flowplane_engine.rest import RestService
 from flowplane_engine.rpc import RpcServer
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.versions import DataVersions
+from flowplane_engine.support.clock import EngineClock
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.gateway.access import TokenVerifier
     from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.node import Node
@@ -50,7 +53,9 @@ logger = logging.getLogger(__name__)
 _CUT_OFF_CHECK_SECONDS: Final = 3.0
 
 
-class _Parts(NamedTuple):
+class NodeParts(NamedTuple):
+    """What runs in a node's process."""
+
     node: Node
     server: RpcServer
     management: ManagementServer
@@ -69,12 +74,19 @@ async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogSe
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
-    await _run(_connect_parts(settings, folder, log_server), settings)
+    await run_parts(connect_parts(settings, folder, log_server, EngineClock()), settings, watch_signals)
 
 
-def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> _Parts:
+def connect_parts(
+    settings: Settings,
+    folder: DataFolder,
+    log_server: PrivateLogServer | None,
+    clock: EngineClock,
+    server_class: type[RpcServer] = RpcServer,
+) -> NodeParts:
+    """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
     versions = DataVersions(folder.path)
-    node = _make_node(settings, folder, versions, log_server)
+    node = _make_node(settings, folder, versions, log_server, clock)
     documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
     verifier, handlers = _make_verifier(settings), StartThrottle(node).wrap(node_handlers(node))
@@ -97,23 +109,26 @@ def _connect_parts(settings: Settings, folder: DataFolder, log_server: PrivateLo
         find_archived_ends=archiver.find_archived_ends,
         otherwise=rest.route,
     )
-    server = RpcServer(methods(handlers, node, authorize), http.route)
+    server = server_class(methods(handlers, node, authorize), http.route)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
     seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, seal)
     management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **node.routes})
-    return _Parts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence)
+    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence)
 
 
-async def _run(parts: _Parts, settings: Settings) -> None:
+async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
+    """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
     node, server, management, view, keeper, erasures, archiver, backups, seal, fence = parts
     await fence.start()
     await management.start(settings.management)
     await seal.start()
     running = asyncio.create_task(node.run())
     listening, fencing = asyncio.create_task(seal.run()), asyncio.create_task(fence.run())
-    stopped = _watch_for_end(running, listening, fencing)
+    stopped = watch_stop()
+    for task in (running, listening, fencing):
+        task.add_done_callback(lambda _: stopped.set())
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
@@ -143,13 +158,17 @@ async def _run(parts: _Parts, settings: Settings) -> None:
 
 
 def _make_node(
-    settings: Settings, folder: DataFolder, versions: DataVersions, log_server: PrivateLogServer | None
+    settings: Settings,
+    folder: DataFolder,
+    versions: DataVersions,
+    log_server: PrivateLogServer | None,
+    clock: EngineClock,
 ) -> Node:
     capacity = Capacity(
         DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
     )
     if log_server is not None:
-        return SingleNode(folder, log_server, capacity)
+        return SingleNode(folder, log_server, capacity, clock)
     # Import lazily to save memory on single nodes.
     from flowplane_engine.cluster.node import ClusterNode  # noqa: PLC0415
 
@@ -165,11 +184,9 @@ async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
             node.ready_jobs.end_current_waits()
 
 
-def _watch_for_end(*tasks: asyncio.Task[None]) -> asyncio.Event:
-    """Return an event that a stop signal or the end of a task sets."""
+def watch_signals() -> asyncio.Event:
+    """Return an event that a stop signal sets."""
     stopped = asyncio.Event()
-    for task in tasks:
-        task.add_done_callback(lambda _: stopped.set())
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)
     return stopped

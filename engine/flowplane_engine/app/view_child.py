@@ -9,7 +9,7 @@ import socket
 import subprocess
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import msgspec
 
@@ -26,6 +26,8 @@ from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.process_use import count_child
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.backup.erasures import ErasureCopy
     from flowplane_engine.node.documents import DocumentStore
@@ -53,6 +55,25 @@ class Services(NamedTuple):
     erasures: ErasureCopy
 
 
+class ChildProcess(Protocol):
+    """What is needed of `subprocess.Popen`."""
+
+    pid: int
+
+    def kill(self) -> None: ...
+    def wait(self) -> object: ...
+
+
+def _start_process(settings: str, connection: socket.socket) -> ChildProcess:
+    return subprocess.Popen(
+        [*python_command(protocol.MODULE), settings],
+        stdin=connection.fileno(),
+        # Ctrl-C is for the node.
+        process_group=0,
+        preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
+    )
+
+
 class ViewChild:
     """Only starts ever wait for the view (`app.start_throttle`).
 
@@ -68,11 +89,12 @@ class ViewChild:
         self.has_current_standby = self.has_peer_with_room = self.keeps_old_data = False
         self.borrowed_bytes = 0
         self.has_news = asyncio.Event()
+        self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
         self._node = node
         self._settings = settings
         self._origin = origin
         self._services = services
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ChildProcess | None = None
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
         self._asked_at: float | None = None
@@ -150,7 +172,7 @@ class ViewChild:
             self._timeline = self._node.seal.timeline
             self.stop()
 
-    def _launch(self, connection: socket.socket, generation: int) -> subprocess.Popen[bytes]:
+    def _launch(self, connection: socket.socket, generation: int) -> ChildProcess:
         settings = self._settings
         backup, prefix = self._origin.backup, settings.store.prefix if settings.store else ""
         own = protocol.ViewSettings(
@@ -170,13 +192,7 @@ class ViewChild:
             own_sources=(backup or prefix, prefix),
             is_test=settings.is_test,
         )
-        process = subprocess.Popen(
-            [*python_command(protocol.MODULE), msgspec.json.encode(own).decode()],
-            stdin=connection.fileno(),
-            # Ctrl-C is for the node.
-            process_group=0,
-            preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
-        )
+        process = self.start_process(msgspec.json.encode(own).decode(), connection)
         count_child("view", process.pid)
         return process
 

@@ -34,14 +34,13 @@ from flowplane_engine.core.limits import (
     BYTES_FOR_EACH_RECEIVER,
     MAX_VISIBLE_BYTES,
     MAX_WRITTEN_BYTES,
-    PAUSE_MS,
     find_excess,
     has_room,
 )
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
-from flowplane_engine.core.room import BYTES_OF_NEW_WORK, MEGABYTE
+from flowplane_engine.core.room import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
 from flowplane_engine.core.timers import first_schedule, next_due
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import as_text

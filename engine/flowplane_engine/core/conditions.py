@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import ConditionScheduled, IncidentReason, Step, WaitEnded
-from flowplane_engine.core.limits import MAX_START_EFFORT, MAX_TOKENS_IN_A_SCOPE, PAUSE_MS, find_excess
+from flowplane_engine.core.limits import MAX_START_EFFORT, MAX_TOKENS_IN_A_SCOPE, find_excess
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, EvaluationError, decode_json
@@ -54,7 +54,7 @@ class Conditions:
 
     def postpone(self, subscription: ConditionSubscription) -> None:
         """Check a condition later."""
-        self._tokens.emit(ConditionScheduled(subscription.key, self._state.now + PAUSE_MS))
+        self._tokens.emit(ConditionScheduled(subscription.key, self._state.now + self._tokens.budgets.room.pause_ms))
         self._tokens.chains.put_off(subscription.owner, subscription.due)
 
     def check(self, subscription: ConditionSubscription) -> None:

@@ -29,7 +29,6 @@ from flowplane_engine.core.limits import (
     MAX_EFFORT,
     MAX_STEPS,
     MAX_WRITTEN_BYTES,
-    PAUSE_MS,
     require_room,
 )
 from flowplane_engine.core.loops import Loops
@@ -114,7 +113,7 @@ class Execution:
                 done += 1
                 if done > MAX_STEPS or tokens.written_bytes > last_byte or self._effort > last_effort:
                     self._postpone(instance, step)
-                    tokens.chains.put_off(instance, self._state.now + PAUSE_MS)
+                    tokens.chains.put_off(instance, self._state.now + budgets.room.pause_ms)
                     continue
                 may_be_held = stopped or (instance.top or instance).tree_size > watched_bytes
                 if may_be_held and budgets.holds(instance):
@@ -146,7 +145,8 @@ class Execution:
 
     def _postpone(self, instance: ElementInstance, step: Step) -> None:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
-            self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, self._state.now + PAUSE_MS))
+            due = self._state.now + self._tokens.budgets.room.pause_ms
+            self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
         try:

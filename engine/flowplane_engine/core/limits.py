@@ -28,8 +28,6 @@ MAX_WRITTEN_BYTES = 8 * MEGABYTE
 MAX_EFFORT = 0.5
 # The same for the conditions of all start events together. One command cannot postpone them, and is rejected instead.
 MAX_START_EFFORT = 2.0
-# The delay of postponed steps. An endless loop in a model must leave time for other work.
-PAUSE_MS = 10
 # After this many events, the remaining due items are postponed.
 MAX_DUE_EVENTS = 10_000
 # Everything that an element instance can see.

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 MEGABYTE: Final = 1024 * 1024
 # What a further token or instance counts while memory is full. Unlike the end of a wait, those can come for ever.
 BYTES_OF_NEW_WORK: Final = 4096
+# The delay of postponed steps. An endless loop in a model must leave time for other work.
+PAUSE_MS: Final = 10
 # A loop uses these up in about a quarter of a minute.
 _DEFAULT_STEPS: Final = 1_000_000
 # A multi-instance task with 50,000 items fits, also on the smallest size.
@@ -39,6 +41,7 @@ class Room:
     Attributes:
         memory_bytes: the node's limit, or 0.
         is_tight: memory is close to a shortage, or in one.
+        pause_ms: how long a postponed step waits. Under a clock that can stand still, it must be 0.
         refusal: during a shortage, why new work is rejected.
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
         list_others: returns this node's replicas of the other partitions.
@@ -47,6 +50,7 @@ class Room:
 
     memory_bytes: int = 0
     is_tight: bool = False
+    pause_ms: int = PAUSE_MS
     refusal: str = ""
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple

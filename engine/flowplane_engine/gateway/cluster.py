@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Protocol
 
-from flowplane_engine import __version__
 from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, gateway, health
 from flowplane_engine.rpc import RpcError, RpcStatus
 
@@ -15,6 +14,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.node import Member
     from flowplane_engine.storage.layout import Layout
 
+# Tools enable their features by this. Each node's `version` is the engine's release.
+PROTOCOL_VERSION = "8.8.0"
 HEALTH_CHECK_SECONDS = 0.5
 # Health watchers need no token, so they must not crowd out authenticated clients.
 MAX_HEALTH_WATCHERS = 100
@@ -48,7 +49,7 @@ class ClusterCalls:
             clusterSize=max(len(members), layout.replicas),
             partitionsCount=layout.partitions,
             replicationFactor=layout.replicas,
-            gatewayVersion=__version__,
+            gatewayVersion=PROTOCOL_VERSION,
         )
 
     async def check_health(self, request: health.HealthCheckRequest) -> health.HealthCheckResponse:

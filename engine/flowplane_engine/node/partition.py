@@ -350,6 +350,12 @@ class Partition:
         self._seal = seal
         self._log_seal()
 
+    def follow_clock(self) -> None:
+        """Process what is due, and set the timer again, because the clock has been moved."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._process_due()
+
     def halt(self) -> None:
         """Run no further command in this process."""
         self.is_sealed = self._is_halted = True

@@ -27,6 +27,8 @@ MEGABYTE: Final = 1024 * 1024
 MAX_NODES: Final = 100
 MIN_SECRET_LENGTH: Final = 32
 MAX_ALERT_DELAY_SECONDS: Final = 86_400
+# All other options are refused, also future ones: none may lead an engine that can be purged to real data.
+_TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks")
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +103,10 @@ class _Parser(argparse.ArgumentParser):
         self.exit(Problem.INVALID_SETTING.exit_code, f"{self.prog}: {message}\n")
 
 
+def _variable_of(option: str) -> str:
+    return PREFIX + option.upper().replace("-", "_")
+
+
 def _make_parser(environment: Mapping[str, str]) -> _Parser:
     parser = _Parser(
         prog="flowplane-engine",
@@ -111,7 +117,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
 
     def add(name: str, metavar: str, text: str, **options: Any) -> None:
         default = options.pop("default", None)
-        value = environment.get(PREFIX + name.upper().replace("-", "_")) or default
+        value = environment.get(_variable_of(name)) or default
         parser.add_argument(f"--{name}", metavar=metavar, help=text, default=value, **options)
 
     add("data", "FOLDER", "the node's data folder; created if missing", type=Path)
@@ -173,14 +179,22 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     parser.add_argument(
         "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
+    parser.add_argument("--test", action="store_true", help="run with temporary data, a movable clock and a purge")
     parser.add_argument("--version", action="version", version=__version__)
     return parser
 
 
 def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[str, str] = os.environ) -> Settings:
     """Return the settings, or exit if one is invalid. An option overrides its environment variable."""
+    arguments = sys.argv[1:] if arguments is None else arguments
+    if "--test" in arguments:
+        environment = {name: environment[name] for name in map(_variable_of, _TEST_OPTIONS) if name in environment}
     parser = _make_parser(environment)
-    args = parser.parse_args(sys.argv[1:] if arguments is None else arguments)
+    args = parser.parse_args(arguments)
+    if args.test:
+        _check_test(parser, arguments)
+        # Each purge makes its own folder, and this one cannot be opened.
+        args.data, args.disk_reserve = Path(os.devnull), 0
     if args.data is None:
         parser.error(f"the folder for its data is missing: give --data or {PREFIX}DATA")
     if (args.tls_certificate is None) != (args.tls_key is None):
@@ -227,7 +241,15 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
         sealing_keys=_read_sealing_keys(environment, store, cluster),
+        is_test=args.test,
     )
+
+
+def _check_test(parser: _Parser, arguments: Sequence[str]) -> None:
+    allowed = [f"--{name}" for name in _TEST_OPTIONS]
+    for option in (it.partition("=")[0] for it in arguments if it.startswith("--")):
+        if option not in ("--test", *allowed):
+            parser.error(f"--test cannot be used with {option}. It takes only {', '.join(allowed)}")
 
 
 def _check_move(parser: _Parser, args: argparse.Namespace) -> None:

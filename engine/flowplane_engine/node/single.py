@@ -31,9 +31,8 @@ _RETRY_SECONDS: Final = 1.0
 class SingleNode(Node):
     """A node without peers, with its own log server."""
 
-    def __init__(self, folder: DataFolder, server: PrivateLogServer, capacity: Capacity) -> None:
+    def __init__(self, folder: DataFolder, server: PrivateLogServer, capacity: Capacity, clock: EngineClock) -> None:
         """Keep the partitions in a folder that this node has opened."""
-        clock = EngineClock()
         self._logs = PrivateLogs(server, folder.last_positions)
         replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
         super().__init__(folder, replicas, clock, capacity)

@@ -35,8 +35,8 @@ class RpcServer:
         limits: Limits = Limits(),  # noqa: B008 - immutable
     ) -> None:
         self.port = 0
-        self._methods = methods
-        self._service = service
+        self.methods = methods
+        self.service = service
         self._limits = limits
         self._budget = ByteBudget(limits.buffered_bytes)
         self._certificate: CertificateFiles | None = None
@@ -120,7 +120,7 @@ class RpcServer:
                 continue
             self._is_full = False
             connection = Connection(
-                self._methods, self._service, self._limits, self._budget, on_lost=self._forget, on_http1=self._switch
+                self.methods, self.service, self._limits, self._budget, on_lost=self._forget, on_http1=self._switch
             )
             self._connections.add(connection)
             self._is_empty.clear()
@@ -149,7 +149,7 @@ class RpcServer:
 
     def _switch(self, replaced: Connection, transport: asyncio.Transport, received: bytes) -> None:
         """Continue with HTTP/1.1."""
-        connection = Http1Connection(self._service, self._limits, self._budget, self._forget)
+        connection = Http1Connection(self.service, self._limits, self._budget, self._forget)
         self._connections.discard(replaced)
         self._connections.add(connection)
         transport.set_protocol(connection)

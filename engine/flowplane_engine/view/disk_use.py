@@ -23,7 +23,7 @@ def delete_expired(view: View) -> Iterator[None]:
     """Delete the history that has outlived its retention. Yields between transactions."""
     periods = view.retention.periods
     days = periods.completed_days, periods.troubled_days, periods.message_days
-    return retention.delete_old(view.database, view.follower.progress.now, *(it * DAY for it in days))
+    return retention.delete_old(view.database, view.retention_time, *(it * DAY for it in days))
 
 
 def keep_within_disk(view: View) -> Iterator[None]:
@@ -42,5 +42,5 @@ def keep_within_disk(view: View) -> Iterator[None]:
     counted = max(used - large.measure(), 0)
     for_view, for_events = share_disk(max_bytes, room + before - used, counted, view.events.used_bytes)
     yield from retention.make_room(database, for_view, progress.now, large.measure)
-    kept_ms = view.retention.periods.event_days * DAY
+    kept_ms = progress.now - view.retention_time + view.retention.periods.event_days * DAY
     yield from delete_events(view.events, for_events, progress.now, view.monitors.make_room, kept_ms)

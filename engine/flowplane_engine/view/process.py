@@ -188,7 +188,8 @@ class ViewProcess:
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
         await self._is_active.wait()
         view = await self._started
-        if request.rest_route:
+        # A test must never read an old state, whatever its clock says.
+        if request.rest_route or self._settings.is_test:
             seconds = 0 if view.follower.state is ViewState.NO_SPACE else request.deadline - time.monotonic()
             try:
                 async with asyncio.timeout(seconds):
@@ -245,10 +246,10 @@ class ViewProcess:
                     store_presence(self._database, job_type, name, progress.now, progress.now)
 
     async def _keep_up(self, view: View) -> None:
-        follower, rounds, periods = view.follower, 0, view.retention.periods
+        rounds, periods = 0, view.retention.periods
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
-            now = follower.progress.now
+            now = view.retention_time
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
                 periods = view.retention.periods
                 await _run_in_steps(delete_expired(view))

@@ -68,7 +68,8 @@ def take_job(client, job_type):
 
 def test_the_topology_and_a_missing_token(client, configuration):
     topology = client.get_topology()
-    assert (topology.gateway_version, topology.brokers[0].partitions[0].role) == (__version__, "leader")
+    assert (topology.gateway_version, topology.brokers[0].partitions[0].role) == ("8.8.0", "leader")
+    assert topology.brokers[0].version == __version__
 
     anonymous = sdk.CamundaClient(configuration=configuration | {"CAMUNDA_AUTH_STRATEGY": "NONE"})
     with anonymous, pytest.raises(errors.UnauthorizedError):

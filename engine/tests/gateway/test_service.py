@@ -25,7 +25,7 @@ def test_the_topology_reports_one_healthy_node(harness):
 
     (node,) = topology.brokers
     (part,) = node.partitions
-    assert (node.host, node.version, topology.gatewayVersion) == ("127.0.0.1", __version__, __version__)
+    assert (node.host, node.version, topology.gatewayVersion) == ("127.0.0.1", __version__, "8.8.0")
     assert (part.partitionId, part.role, part.health) == (1, pb.Partition.LEADER, pb.Partition.HEALTHY)
     assert (topology.clusterSize, topology.partitionsCount, topology.replicationFactor) == (1, 1, 1)
 

@@ -1,0 +1,81 @@
+"""A node with its own folder, log server, view and clock, which lasts from one purge to the next."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.app.process import connect_parts, run_parts
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.log.server import PrivateLogServer
+from flowplane_engine.node.settings import Address
+from flowplane_engine.rpc import RpcServer
+from flowplane_engine.storage.folder import DataFolder, explaining_errors
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.testing.clock import MovableClock
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.testing.view_forks import ViewForks
+
+_POLL_SECONDS: Final = 0.002
+
+
+class _ServerWithoutPort(RpcServer):
+    async def start(self, *_: object, **__: object) -> None:
+        """Clients stay connected to the engine's own server, which calls this one's handlers."""
+
+
+class TemporaryNode:
+    """An ordinary single node. `stopped` is set by `remove`, or when it fails."""
+
+    def __init__(self, settings: Settings, path: Path, views: ViewForks) -> None:
+        """Start in a new folder. Raises `CannotRun`."""
+        settings = replace(settings, data=path, management=Address(socket=path / "management.sock"))
+        folder = DataFolder(path, settings.layout)
+        with explaining_errors(path):
+            path.mkdir()
+            folder.open()
+            log_server = PrivateLogServer(folder.log)
+            log_server.start()
+        self.clock = MovableClock()
+        self.parts = connect_parts(settings, folder, log_server, self.clock, _ServerWithoutPort)
+        self.partition = self.parts.node.replicas[FIRST_PARTITION].partition
+        self.partition.room.pause_ms = 0
+        self.parts.keeper.child.start_process = views.start
+        self.stopped = asyncio.Event()
+        self.running = asyncio.create_task(run_parts(self.parts, settings, lambda: self.stopped))
+        self._path = path
+
+    async def wait_until_ready(self) -> None:
+        """Return when it takes commands. Requests to its view wait for that. Raises `CannotRun`."""
+        node = self.parts.node
+        while not node.is_ready:
+            if self.running.done():
+                self.running.result()
+            if node.problem:
+                raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log in {self._path} cannot be used: {node.problem}.")
+            await asyncio.sleep(_POLL_SECONDS)
+        self.parts.keeper.wake()
+
+    async def process_due(self) -> None:
+        """Return when all that is due now has happened. Raises `Unavailable`."""
+        partition, now = self.partition, self.clock.read_ms()
+        while True:
+            partition.follow_clock()
+            await partition.wait_for_disk()
+            if (due := partition.engine.next_due()) is None or due > now:
+                return
+            await asyncio.sleep(_POLL_SECONDS)
+
+    async def remove(self) -> None:
+        """Stop, and delete the folder. Raises `CannotRun` if the node had failed."""
+        self.stopped.set()
+        try:
+            await self.running
+        finally:
+            shutil.rmtree(self._path, ignore_errors=True)

@@ -1,0 +1,119 @@
+"""The routes that only a test engine has: those of the clock and the purge."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+import msgspec
+
+from flowplane_engine.rest.service import check_access, describe_error
+from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.rpc.http import HttpError, HttpHead, HttpResponse
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.times import to_datetime
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.rpc.http import Responder
+    from flowplane_engine.testing.node import TemporaryNode
+
+# The year 9000. Dates have four digits, and timers need room after this.
+_LATEST_MS: Final = 221_845_392_000_000
+_DUE_SECONDS: Final = 30
+
+
+class Purgeable(Protocol):
+    """`testing.engine.PurgeableEngine` describes the members."""
+
+    node: TemporaryNode
+    purges: int
+
+    async def purge(self) -> None: ...
+
+
+class RoutesForTests:
+    """Serves them beside the current node's routes."""
+
+    def __init__(self, engine: Purgeable) -> None:
+        self._engine = engine
+        self._routes: dict[str, Callable[[bytes], Awaitable[object]]] = {
+            "GET /actuator/clock": self._describe_clock,
+            "POST /actuator/clock/add": self._add,
+            "POST /actuator/clock/pin": partial(self._pin, "epochMilli"),
+            "DELETE /actuator/clock": self._reset,
+            "PUT /v2/clock": partial(self._pin, "timestamp"),
+            "POST /v2/clock/reset": self._reset,
+            "POST /actuator/cluster/purge": self._purge,
+            "GET /v2/topology": self._describe_topology,
+        }
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        path, _, query = head.target.partition("?")
+        path = re.sub("/+", "/", path).rstrip("/")
+        if (route := f"{head.method} {path}") not in self._routes:
+            if path.startswith(("/actuator", "/v2/clock")):
+                raise HttpError(HTTPStatus.NOT_FOUND, f"A test engine has {', '.join(self._routes)}.")
+            return self._engine.node.parts.server.service(head)
+        check_access(head, None)
+        if query not in ("", "dryRun=false"):
+            raise HttpError(HTTPStatus.BAD_REQUEST, "This route takes no query parameters.", title="INVALID_ARGUMENT")
+        return partial(self._respond, route, head)
+
+    async def _respond(self, route: str, head: HttpHead, body: bytes) -> HttpResponse:
+        try:
+            result = await self._routes[route](body)
+        except Exception as error:  # noqa: BLE001 - the client always gets a response
+            return describe_error(error, route).describe(head.target)
+        if "/v2/clock" in route:
+            return HttpResponse(HTTPStatus.NO_CONTENT)
+        status = HTTPStatus.ACCEPTED if route.endswith("/purge") else HTTPStatus.OK
+        return HttpResponse(status, msgspec.json.encode(result))
+
+    async def _describe_clock(self, _: bytes = b"") -> object:
+        now = self._engine.node.clock.read_ms()
+        return {"epochMilli": now, "instant": to_datetime(now)}
+
+    async def _add(self, body: bytes) -> object:
+        clock = self._engine.node.clock
+        return await self._move(clock.read_ms() + _read_ms(body, "offsetMilli"), is_pinned=clock.is_pinned)
+
+    async def _pin(self, member: str, body: bytes) -> object:
+        return await self._move(_read_ms(body, member), is_pinned=True)
+
+    async def _reset(self, _: bytes) -> object:
+        return await self._move(read_wall_ms(), is_pinned=False)
+
+    async def _move(self, time_ms: int, *, is_pinned: bool) -> object:
+        # The engine stores 0 for "never".
+        if not 0 < time_ms < _LATEST_MS:
+            raise RpcError(RpcStatus.INVALID_ARGUMENT, "The time must be after the start of 1970, and before 9000.")
+        node = self._engine.node
+        node.clock.move_to(time_ms, is_pinned=is_pinned)
+        try:
+            await asyncio.wait_for(node.process_due(), _DUE_SECONDS)
+        except TimeoutError:
+            reason = f"The clock has moved, but steps are still due after {_DUE_SECONDS} s. Does a process loop?"
+            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, reason) from None
+        node.parts.keeper.child.has_news.set()
+        return await self._describe_clock()
+
+    async def _purge(self, _: bytes) -> object:
+        await self._engine.purge()
+        return {"changeId": self._engine.purges}
+
+    async def _describe_topology(self, _: bytes) -> object:
+        response = await self._engine.node.parts.server.service(HttpHead("GET", "/v2/topology"))(b"")
+        return msgspec.json.decode(response.body) | {"lastCompletedChangeId": str(self._engine.purges)}
+
+
+def _read_ms(body: bytes, member: str) -> int:
+    try:
+        return msgspec.convert(msgspec.json.decode(body, type=dict[str, Any])[member], int, strict=False)
+    except (msgspec.MsgspecError, KeyError, UnicodeError, RecursionError):
+        raise RpcError(RpcStatus.INVALID_ARGUMENT, f'Send {{"{member}": MILLISECONDS}}, a whole number.') from None
