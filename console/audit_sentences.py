@@ -97,6 +97,7 @@ SENTENCES: dict[str, str] = {
     "cluster.process_paused": "Paused a process",
     "cluster.process_resumed": "Resumed a process",
     "cluster.instances_cancelled": "Cancelled the instances of a process",
+    "cluster.documents_deleted": "Deleted documents",
     "cluster.messages_deleted": "Deleted buffered messages",
     "cluster.workflows_downloaded": "Downloaded a cluster’s workflow data",
     "cluster.view_rebuilt": "Rebuilt a cluster’s view",

@@ -16,6 +16,7 @@ TOPICS = {
     "docs/billing/usage.md": ("usage",),
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
     "docs/build/encrypted-variables.md": ("view_decoder",),
+    "docs/build/documents.md": ("view_documents",),
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
     "docs/integrate/events.md": ("view_received_events",),
     "docs/integrate/exports.md": ("view_export",),

@@ -24,6 +24,7 @@ _SHORTAGES = {
     "memory_full": "Memory is full, so new work is rejected and timers wait.",
     "disk_low": "A node’s disk is nearly full, so it rejects new work.",
     "disk_full": "A node’s disk is full, so it rejects all commands.",
+    "document_quota": "The quota for documents is nearly used up. Uploads beyond it are rejected.",
     "message_quota": "The quota for buffered messages is nearly used up, so those that nobody waits for are rejected.",
 }
 
@@ -45,7 +46,7 @@ class CountField(forms.IntegerField):
 
 
 def _make_limit(name: str, label: str, help_text: str) -> CountField:
-    unit = "mb" if name.endswith("megabytes") else "steps"
+    unit = "mb" if name.endswith("megabytes") else "steps|documents"
     return CountField(members_of("EngineLimits")[name], unit, label=label, help_text=help_text, required=False)
 
 
@@ -63,6 +64,10 @@ class LimitsForm(forms.Form):
         "Buffered messages, in MB",
         "Beyond this, a message that nobody waits for is rejected. None is deleted.",
     )
+    document_megabytes = _make_limit(
+        "document_megabytes", "Documents, in MB", "Beyond this, an upload is rejected. Allow six times as much disk."
+    )
+    document_count = _make_limit("document_count", "Number of documents", "Beyond this, an upload is rejected.")
 
 
 @require_GET

@@ -48,6 +48,16 @@ class ErasureForm(forms.Form):
         help_text="Separate them by spaces, commas or lines.",
         widget=forms.Textarea(attrs={"rows": 2}),
     )
+    documents = forms.CharField(
+        required=False,
+        label="Or the ids of documents",
+        help_text="One on each line.",
+        widget=forms.Textarea(attrs={"rows": 2}),
+    )
+
+    def clean_documents(self) -> list[str]:
+        """Return the ids, which may have spaces and commas."""
+        return list(filter(None, map(str.strip, self.cleaned_data["documents"].splitlines())))
 
     def clean_instances(self) -> list[str]:
         """Return the keys."""

@@ -5,7 +5,19 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import alerts, controls, decoder, erasures, exports, instances, lists, overview, repairs, sources
+from console.workflows import (
+    alerts,
+    controls,
+    decoder,
+    erasures,
+    exports,
+    instances,
+    lists,
+    overview,
+    repairs,
+    sources,
+    uploads,
+)
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -37,6 +49,8 @@ urlpatterns = [
     path(f"{_VIEW}/exports/<slug:export_id>/delete", exports.export_delete, name="view_export_delete"),
     path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
     path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),
+    path(f"{_VIEW}/documents", uploads.document_list, name="view_documents"),
+    path(f"{_VIEW}/documents/delete", uploads.documents_delete, name="view_documents_delete"),
     path(f"{_VIEW}/retention", erasures.retention, name="view_retention"),
     path(f"{_VIEW}/retention/change", erasures.retention_change, name="view_retention_change"),
     path(f"{_VIEW}/erasures/new", erasures.erasure_new, name="view_erasure_new"),

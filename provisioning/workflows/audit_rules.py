@@ -63,7 +63,10 @@ def _count(removed: Json) -> Changes:
 
 
 def _count_erased(report: Json) -> Changes:
-    counts = {f"{noun}s": (None, int(report[f"{noun}_count"])) for noun in ("instance", "message", "event", "case")}
+    counts = {
+        f"{noun}s": (None, int(report[f"{noun}_count"]))
+        for noun in ("instance", "message", "event", "case", "document")
+    }
     return {**_id_of("erasure")(report), **counts}
 
 
@@ -99,5 +102,6 @@ RULES = {
     "pause_process": Rule("cluster.process_paused"),
     "resume_process": Rule("cluster.process_resumed"),
     "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),
+    "delete_documents": Rule("cluster.documents_deleted", of_response=_count),
     "delete_messages": Rule("cluster.messages_deleted", of_response=_count),
 }

@@ -23,7 +23,7 @@ from tenants.scoping import scope
 PAGE_ITEMS = 200
 _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
-    *("webhooks", "exports", "sources", "monitors"),
+    *("webhooks", "exports", "sources", "monitors", "documents"),
 )
 _SETTINGS = ("retention", "limits")
 

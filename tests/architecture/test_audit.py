@@ -87,6 +87,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
     "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
+    "/clusters/<uuid:cluster_id>/view/documents/delete": {"id": "unknown", "confirmed": "yes"},
     "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
     "/clusters/<uuid:cluster_id>/view/retention/change": {
         f"{kind}_days": 100 for kind in ("completed", "troubled", "message", "event")

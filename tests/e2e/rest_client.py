@@ -5,9 +5,10 @@ Its argument becomes part of every name and value that the engine sees.
 
 import sys
 from contextlib import suppress
+from io import BytesIO
 from pathlib import Path
 
-from camunda_orchestration_sdk import CamundaClient, errors, models
+from camunda_orchestration_sdk import CamundaClient, errors, models, types
 
 MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" id="file" targetNamespace="urn:tests">
@@ -48,7 +49,16 @@ def run_order(client, mark):
         client.create_process_instance(data=models.ProcessCreationById.from_dict(unknown))
 
 
+def store_document(client, mark):
+    metadata = models.DocumentMetadata.from_dict({"customProperties": {"note": mark}})
+    upload = models.CreateDocumentData(types.File(BytesIO(mark.encode()), mark), metadata)
+    stored = client.create_document(data=upload).document_id
+    assert client.get_document(stored).payload.read() == mark.encode()
+    client.create_document_link(stored)
+
+
 if __name__ == "__main__":
     with CamundaClient() as sdk:
         run_order(sdk, sys.argv[1])
+        store_document(sdk, sys.argv[1])
     print("completed")

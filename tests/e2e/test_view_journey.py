@@ -52,6 +52,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
             expect(page.locator("tbody tr").first).to_be_visible()
             checker.check()
         assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
+        delete_a_document(ada, checker, shop, cluster)
         walk_monitors(ada, checker, shop, cluster_id, tmp_path)
         assert ada.errors == []
         ada.open(f"{cluster}/view/instances/1")
@@ -121,6 +122,27 @@ def select_rows(ada, checker, cluster):
     page.get_by_role("button", name="Retry").click()
     expect(page.get_by_role("heading", level=1)).to_have_text("Retry 1 instance")
     ada.open(cluster)
+
+
+def delete_a_document(ada, checker, shop, cluster):
+    for name in ("invoice.pdf", f"{'delivery_note_' * 12}.pdf"):
+        shop.upload(name, bytes(300_000))
+    ada.open(f"{cluster}/view/limits")
+    ada.page.get_by_role("link", name="2 documents").click()
+    ada.page.wait_for_url("**/documents")
+
+    def shows_both():
+        ada.page.reload()
+        return ada.page.locator("tbody tr").count() == 2 or None
+
+    wait_for(shows_both, seconds=60, what="The documents")
+    checker.check()
+    ada.page.get_by_label("invoice.pdf").check()
+    ada.page.get_by_role("button", name="Delete selected documents").click()
+    expect(confirm := ada.page.get_by_role("button", name="Delete 1 document")).to_be_visible()
+    checker.check()
+    confirm.click()
+    expect(ada.page.get_by_text("has deleted 1 document")).to_be_visible()
 
 
 def retry_a_stall(page, checker):

@@ -21,6 +21,8 @@ CONSOLE_PAGES = (
     "exports/new",
     "limits",
     "limits/change",
+    "documents?name={REST_traffic}",
+    "documents/delete",
     "retention",
     "retention/change",
     "erasures/new?instance={instance_key}",
@@ -58,6 +60,7 @@ QUESTIONS = (
     "stalls",
     "retention",
     "erasures",
+    "documents?name={REST_traffic}",
     "instances?business_id={request_text}",
     "limits",
     "processes",
@@ -205,6 +208,10 @@ class ViewRequests:
         self.expect(200, "POST", "messages/deletion", {"name": text, "correlation_key": text})
         counted = self.expect(200, "POST", "messages/deletion?dry_run=true", {"name": text}).json()
         assert self.submit("delete-messages?name={request_text}", preview_id=counted["preview_id"])
+        assert self._names["REST_traffic"] in self.expect(200, "GET", "documents").text
+        self.expect(200, "POST", "documents/deletion", {"ids": [text]})
+        assert self.submit("documents/delete", id=text, confirmed="yes")
+        self._request_erasure(200, "erasures?dry_run=true", {"documents": [text]})
         self.expect(400, "PATCH", "limits", {"chain_steps": text})
 
     def alert(self):

@@ -83,6 +83,10 @@ class SampleShop:
                 self._post(f"jobs/{job['jobKey']}/{outcome}", json=body)
             count -= len(jobs)
 
+    def upload(self, file_name: str, content: bytes) -> None:
+        """Store a document."""
+        self._post("documents", files={"file": (file_name, content)})
+
     def send_events(self, events: list[dict[str, Any]]) -> None:
         """Send a batch of CloudEvents."""
         self._post("events", api="view/v1", json=events, headers={"Content-Type": "application/cloudevents-batch+json"})

@@ -14,12 +14,12 @@ from msgspec import UNSET
 
 from flowplane_engine.app import control_schemas as schemas
 from flowplane_engine.contract.requests import Refused, Request, Scope
-from flowplane_engine.contract.routes import Router, Since, match_path
+from flowplane_engine.contract.routes import FIRST_ATTACHMENTS, Router, Since, match_path
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.gateway.controls import MAX_SAMPLES
-from flowplane_engine.gateway.own_protocol import NewLimits, ProcessPause, Removal, Removed
-from flowplane_engine.rest.service import describe_error
+from flowplane_engine.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
+from flowplane_engine.rest.problems import describe_error
 from flowplane_engine.rpc.http import HttpError, HttpResponse
 
 if TYPE_CHECKING:
@@ -105,6 +105,8 @@ def _describe_limits(node: Node, chosen: dict[str, int]) -> schemas.Limits:
         "instance_megabytes": chosen["instance_megabytes"] or None,
         "chain_steps": chosen["chain_steps"] or None,
         "message_megabytes": chosen["message_megabytes"] or None,
+        "document_megabytes": chosen["document_megabytes"] or None,
+        "document_count": chosen["document_count"] or None,
         "defaults": node.replicas[FIRST_PARTITION].partition.room.default_limits._asdict(),
     }
 
@@ -137,6 +139,15 @@ async def delete_messages(request: _Request, body: schemas.MessageDeletion) -> s
     """Delete buffered messages by their name."""
     correlation_key = None if body.correlation_key is UNSET else body.correlation_key
     return await _remove("DeleteMessages", request, body, body.name, correlation_key)
+
+
+@route("POST", "documents/deletion", since=FIRST_ATTACHMENTS)
+async def delete_documents(request: _Request, body: schemas.DocumentDeletion) -> schemas.DeletedDocuments:
+    """Delete documents.
+
+    Logs and backups keep them for a time. An erasure removes them from there too.
+    """
+    return {"count": (await request.handlers["DeleteAttachments"](AttachmentRemoval([*body.ids]))).count}
 
 
 async def _remove(

@@ -9,6 +9,7 @@ from flowplane_engine.contract.protocol import ResourceUse
 from flowplane_engine.contract.types import Input, about
 
 _Megabytes: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | UnsetType | None
+_Count: TypeAlias = _Megabytes
 _Steps: TypeAlias = Annotated[int, msgspec.Meta(ge=10_000, le=10**12), about(nullable=True)] | UnsetType | None
 
 
@@ -20,6 +21,20 @@ class EngineLimits(Input, kw_only=True):
     message_megabytes: Annotated[_Megabytes, about("The memory of all buffered messages that nobody has received.")] = (
         UNSET
     )
+    document_megabytes: Annotated[_Megabytes, about("All documents. Allow six times as much disk.")] = UNSET
+    document_count: Annotated[_Count, about("The number of documents.")] = UNSET
+
+
+class DocumentDeletion(Input, kw_only=True):
+    """Which documents go. An unknown id is skipped."""
+
+    ids: Annotated[list[str], msgspec.Meta(min_length=1, max_length=1000)]
+
+
+class DeletedDocuments(TypedDict):
+    """How many of the documents existed."""
+
+    count: int
 
 
 class Removal(Input, kw_only=True):
@@ -42,6 +57,8 @@ class Limits(TypedDict):
     instance_megabytes: int | None
     chain_steps: int | None
     message_megabytes: int | None
+    document_megabytes: int | None
+    document_count: int | None
     defaults: dict[str, int]
 
 

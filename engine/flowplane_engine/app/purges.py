@@ -10,9 +10,9 @@ import msgspec
 from flowplane_engine.contract.erasures import EVENT_LOG, PURGE_PATH, Purge
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.events.records import Batch, encode_record
-from flowplane_engine.gateway.own_protocol import PartitionPurge
+from flowplane_engine.gateway.own_protocol import AttachmentRemoval, PartitionPurge
 from flowplane_engine.log.stream import PADDING_BYTES, PADDING_RECORDS
-from flowplane_engine.rest.service import describe_error
+from flowplane_engine.rest.problems import describe_error
 from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
@@ -45,6 +45,9 @@ class Purges:
         # Partitions that are not added yet have no data, and their logs may not be truncated.
         spare = {it.id: -1 for it in self._node.replicas.values() if it.id > self._node.growth.recorded}
         try:
+            if purge.attachments:
+                await self._handlers["DeleteAttachments"](AttachmentRemoval([*purge.attachments]))
+                return HttpResponse(HTTPStatus.OK, b"{}")
             for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas.keys() - spare:
                 messages = [key for key in purge.messages if partition_of_key(key) == partition]
                 await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))

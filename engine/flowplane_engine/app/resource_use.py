@@ -11,7 +11,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.protocol import MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
+from flowplane_engine.contract.protocol import ATTACHMENT_QUOTA, MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
 from flowplane_engine.core.listings import list_roots
 from flowplane_engine.core.message_quota import SHARE_FOR_ANY_NAME
 from flowplane_engine.core.partitioning import FIRST_PARTITION
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state import State
     from flowplane_engine.node.node import Node
 
+_NEARLY: Final = 0.9
 _MAX_ROWS: Final = 20
 _MAX_NAME_LENGTH: Final = 1000
 # No command runs during a measurement, so a costly one is used for this many times as long as it took.
@@ -49,13 +50,16 @@ class ResourceMeter:
         self._measured_at = self._rest_seconds = 0.0
 
     def list_shortages(self) -> dict[str, list[int]]:
-        """Return the nodes that have each shortage. That of the quota for messages is the whole cluster's."""
+        """Return the nodes that have each shortage. That of a quota is the whole cluster's."""
         shortages: dict[str, list[int]] = {}
         for member in self._node.members:
             if member.shortage:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
         first = self._node.replicas[FIRST_PARTITION]
-        quota = first.partition.room.find_limits(first.state.controls).message_megabytes * MEGABYTE
+        limits, stored = first.partition.room.find_limits(first.state.controls), first.state.attachments
+        if max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE) >= _NEARLY:
+            shortages[ATTACHMENT_QUOTA] = []
+        quota = limits.message_megabytes * MEGABYTE
         if sum(it.messages.unreceived_bytes for it in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
             shortages[MESSAGE_QUOTA] = []
         return shortages
@@ -80,6 +84,8 @@ class ResourceMeter:
                 models_size=sum(it.processes.size + MODEL_FACTOR * sum(map(len, files)) for it in states),
                 disk_free_size=capacity.disk.free_bytes,
                 disk_sizes=_measure_files(self._folder),
+                document_count=states[0].attachments.count,
+                documents_size=states[0].attachments.size,
             )
             cost = time.process_time() - started_at
             self._measured_at, self._rest_seconds = time.monotonic(), cost * _REST if cost > _COSTLY_SECONDS else 0

@@ -22,6 +22,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         business_key: its digest.
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
+        attachments: the digests of their ids, each in a list of its own.
         key_sources: `ViewSettings.own_sources`, when it was requested.
         has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
             backups have that instance too.
@@ -35,6 +36,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     requested_by: str = ""
     business_key: str = ""
     roots: dict[str, int] = {}
+    attachments: tuple[str, ...] = ()
     key_sources: tuple[str, ...] = ("",)
     has_key_conflict: bool = False
     event_keys: tuple[str, ...] = ()
@@ -44,13 +46,14 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     clean_at: int = 0
 
 
-def make_digest(secret: bytes, value: str | int) -> str:
-    """Return the digest of a business key, or of an instance's key. The two kinds never have the same."""
+def make_digest(secret: bytes, value: str | int | list[str]) -> str:
+    """Return the digest of a business key, an instance's key or an attachment's id. No two kinds have the same."""
     return hmac.digest(secret, msgspec.json.encode(value), "sha256")[:12].hex()
 
 
 class Purge(msgspec.Struct):
-    """Deletes kept messages or, without any, has all nodes take snapshots. `pads` first pads the logs."""
+    """Deletes kept messages, or attachments. Without any, it has all nodes take snapshots, perhaps after padding."""
 
     messages: list[int] = []
     pads: bool = False
+    attachments: list[int] = []

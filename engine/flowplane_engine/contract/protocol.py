@@ -24,6 +24,7 @@ EVENTS_ROUTE: Final = "POST events"
 REST_TARGET: Final = "v2/"
 NO_VIEW: Final = "This engine runs without a view (--view no)."
 MESSAGE_QUOTA: Final = "message_quota"
+ATTACHMENT_QUOTA: Final = "document_quota"
 PRESENCE_SECONDS: Final = 5.0
 
 
@@ -118,6 +119,8 @@ class ResourceUse(msgspec.Struct):
     models_size: int
     disk_free_size: int
     disk_sizes: dict[str, int]
+    document_count: int = 0
+    documents_size: int = 0
 
 
 class Progress(msgspec.Struct, tag=True):

@@ -30,6 +30,7 @@ class Since(NamedTuple):
 
 
 FIRST_VIEW: Final = Since("1.4.0", "has no view")
+FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 
 
 @dataclass(frozen=True)

@@ -1,9 +1,10 @@
-"""Processes what is due: timers, deadlines, backoffs, postponed steps and checks, and the expiry of messages."""
+"""Processes what is due: timers, deadlines, backoffs, postponed steps and checks, and expiries."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.attachments import delete_some
 from flowplane_engine.core.events import (
     ConditionScheduled,
     IncidentReason,
@@ -55,6 +56,8 @@ class DueItems:
         if self._waits_for_memory or self._state.signals:
             return self._state.now
         first = self._state.due.first
+        if expiry := self._state.attachments.find_due():
+            first = min(first or expiry[0], expiry[0])
         return min(first or self._retry_at, self._retry_at) if self._refused_starts else first
 
     def process(self) -> None:
@@ -72,6 +75,8 @@ class DueItems:
             if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
                 break
             self._run(*item)
+        while (expiry := state.attachments.find_due()) and expiry[0] <= state.now and may_go_on():
+            delete_some(self._tokens, [expiry[1]])
         while state.signals:
             self._run(0, _SIGNAL_KEY)
             # Small ones must not pile up behind a large one, which gets one portion at a time.

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from flowplane_engine.core import user_tasks
+from flowplane_engine.core import attachments, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.controls import change_controls, purge_log
 from flowplane_engine.core.deletions import delete_resource
@@ -45,6 +45,7 @@ from flowplane_engine.feel import Context, decode_json
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, MutableSequence, Sequence
 
+    from flowplane_engine.core.attachment_rows import Attachment
     from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.dmn.evaluation import Evaluation
     from flowplane_engine.dmn.model import Decision
@@ -285,6 +286,20 @@ class Engine(EngineBase):
     def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES) -> None:
         """Complete a user task with its result and continue the process."""
         self.complete_job(user_tasks.find_user_task(self.state, key).key, variables)
+
+    # Attachments ----------------------------------------------------------------------------------------------------
+
+    def begin_attachment(self, new: Attachment) -> Attachment:
+        """Begin an upload, and return it with its keys."""
+        return attachments.begin_upload(self._tokens, new)
+
+    def continue_attachment(self, key: int, piece_key: int, content: bytes) -> None:
+        """Add an upload's next piece."""
+        attachments.continue_upload(self._tokens, key, piece_key, content)
+
+    def delete_attachments(self, names: MutableSequence[int | str]) -> int:
+        """Take some keys or ids from a list, delete what has them, and return how many that were."""
+        return attachments.delete_some(self._tokens, names)
 
     # Messages and signals -------------------------------------------------------------------------------------------
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 from enum import IntEnum
 
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.core.attachment_events import *  # noqa: F403
 from flowplane_engine.core.event_base import Event as Event
 from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
 

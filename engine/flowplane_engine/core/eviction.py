@@ -1,6 +1,6 @@
 """Decides what is paged out: of each kind, what has been in memory for the longest time, beyond a budget.
 
-Large and stopped trees stay, because `core.budgets` limits them by the memory that they take.
+Large and stopped trees stay, because `core.budgets` limits them by the memory that they take. Attachments never stay.
 """
 
 from __future__ import annotations
@@ -50,7 +50,9 @@ class Eviction:
         self._written_bytes += written_bytes
         growth = self._written_bytes + (state.pages.loaded_bytes - self._loaded_before) // _EXPANSION
         self.is_urgent = growth > self._full // _EXPANSION
-        return self.is_shrinking or growth >= max(self._full // 256, 4 * (len(state.instances) + len(state.messages)))
+        if self.is_shrinking or state.attachments.needs_paging:
+            return True
+        return growth >= max(self._full // 256, 4 * (len(state.instances) + len(state.messages)))
 
     @property
     def is_shrinking(self) -> bool:
@@ -61,6 +63,8 @@ class Eviction:
         """Page out what exceeds the budget. No command may be running."""
         state, pages = self._state, self._state.pages
         self._written_bytes, self._loaded_before = 0, pages.loaded_bytes
+        if state.attachments.needs_paging:
+            state.attachments.page_out()
         if (used := self._measure()) <= self._harmless_bytes and not self.is_shrinking:
             self._harmless_bytes = min(self._harmless_bytes, used + self._budget // 8)
             return

@@ -1,7 +1,7 @@
 """What is paged to disk, and how it is found there. The node supplies the `PageStore`, so the core has no I/O.
 
-A page is one instance tree, message or remote subscription, as the rows of a snapshot. It is either in memory or in the
-store. Paging emits no events, so each node decides alone.
+A page is one instance tree, message, remote subscription, attachment or piece of one, as the rows of a snapshot. It is
+either in memory or in the store. Paging emits no events, so each node decides alone.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ import msgspec
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.core import snapshot_rows as rows
+from flowplane_engine.core.attachment_rows import Attachment, AttachmentPiece
 from flowplane_engine.core.message_buffer import measure_message
 from flowplane_engine.core.requests import Subscribe
 
@@ -43,6 +44,8 @@ class Kind(IntEnum):
     TREES = 1
     MESSAGES = 2
     REMOTE = 3
+    ATTACHMENTS = 4
+    PIECES = 5
 
 
 class PageStore(Protocol):
@@ -79,6 +82,8 @@ class Page(msgspec.Struct, array_like=True, gc=False):
     messages: list[rows.MessageRow] = []
     remote_subscriptions: list[Subscribe] = []
     tree_size: int = 0
+    attachments: list[Attachment] = []
+    pieces: list[AttachmentPiece] = []
 
     def adjust_times(self, shift: int) -> Page:
         """Apply the changes of the clock since it was written."""
@@ -131,6 +136,10 @@ def describe(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], li
     if page.kind is Kind.REMOTE:
         (remote,) = page.remote_subscriptions
         return [(digest("remote", remote.name, remote.correlation_key), 0, page.key)], [(("remote",), (), 1)]
+    if page.kind is Kind.ATTACHMENTS:
+        return _describe_attachment(*page.attachments)
+    if page.kind is Kind.PIECES:
+        return [], [(("pieces",), (), 1)]
     (it,) = page.messages
     names = [KEYS, common_digest("messages", it.name), digest("messages", it.name, it.correlation_key)]
     if it.message_id:
@@ -141,6 +150,14 @@ def describe(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], li
     if not it.received_by:
         tallies.append((("unreceived",), (it.name,), size))
     return [due, *((name, 0, it.key) for name in names)], tallies
+
+
+def _describe_attachment(it: Attachment) -> tuple[list[Entry], list[Tally]]:
+    """It has no entry under `KEYS` or "due", which would load it."""
+    entries = [(digest("attachments", it.id), 0, it.key), (digest("attachment keys", str(it.key)), 0, it.key)]
+    if it.expires_at:
+        entries.append((common_digest("expiries"), it.expires_at, it.key))
+    return entries, [(("attachments",), (), 1), (("attachment bytes",), (), it.quota_bytes)]
 
 
 def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], list[Tally]]:
@@ -192,6 +209,8 @@ def add_pages(tables: rows.Tables, store: PageStore, totals: Totals) -> rows.Tab
         "waits": Kind.TREES,
         "messages": Kind.MESSAGES,
         "remote_subscriptions": Kind.REMOTE,
+        "attachments": Kind.ATTACHMENTS,
+        "pieces": Kind.PIECES,
     }
     for table, kind in kinds.items():
         blocks = chain(rows.pack(list_rows(kind, table)), getattr(tables, table))

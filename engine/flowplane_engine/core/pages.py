@@ -117,13 +117,13 @@ class Pages:
                 page.waits.append(row_mapping.make_wait_row(wait))
                 if type(wait) is Job:
                     page.ranks[wait.key] = wait.rank
-        self._put(page)
+        self.put(page)
         self._state.drop_tree(instances)
         self.totals.last_rank = self._state.last_rank
 
     def store_message(self, message: Message) -> None:
         """Page out a message."""
-        self._put(Page(message.key, Kind.MESSAGES, self.totals.shift, messages=[row_mapping.make_message_row(message)]))
+        self.put(Page(message.key, Kind.MESSAGES, self.totals.shift, messages=[row_mapping.make_message_row(message)]))
         self._state.messages.remove(message.key)
         cursors = self._cursors.get((message.name, message.correlation_key), {})
         for process_id in cursors.keys() - message.received_by:
@@ -131,13 +131,20 @@ class Pages:
 
     def store_remote(self, subscription: Subscribe) -> None:
         """Page out a remote subscription that is alone in its topic. Only memory knows the order of several."""
-        self._put(Page(subscription.key, Kind.REMOTE, 0, remote_subscriptions=[subscription]))
+        self.put(Page(subscription.key, Kind.REMOTE, 0, remote_subscriptions=[subscription]))
         self._state.remote_subscriptions.remove((subscription.name, subscription.correlation_key), subscription.key)
 
-    def _put(self, page: Page) -> None:
+    def put(self, page: Page) -> None:
+        """Write a page whose rows leave memory."""
         entries, tallies = page_rows.describe(page, self._state.processes.read_id)
         self.store.put(page.key, page.kind, page_rows.encode_page(page), entries)
         self._tally(tallies, 1)
+
+    def drop(self, page: Page) -> None:
+        """Delete a page without loading it."""
+        entries, tallies = page_rows.describe(page, self._state.processes.read_id)
+        self.store.delete(page.key, entries)
+        self._tally(tallies, -1)
 
     def _tally(self, tallies: list[Tally], sign: int) -> None:
         self.totals.add(tallies, sign)

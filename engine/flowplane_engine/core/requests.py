@@ -95,6 +95,8 @@ class Controls(_Request, tag=9):
     instance_megabytes: int = 0
     chain_steps: int = 0
     message_megabytes: int = 0
+    document_megabytes: int = 0
+    document_count: int = 0
 
 
 class AddPartition(_Request, tag=10):

@@ -32,6 +32,9 @@ class Limits(NamedTuple):
     instance_megabytes: int
     chain_steps: int
     message_megabytes: int
+    # Page file, snapshots and log take up to six times as much, which fits the smallest size's disk.
+    document_megabytes: int = 100
+    document_count: int = 20_000
 
 
 @dataclass(slots=True)

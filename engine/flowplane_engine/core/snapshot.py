@@ -54,6 +54,8 @@ def list_memory(state: State) -> rows.Tables:
         state.seal,
         start_keys=state.start_keys,
         deleted=state.catalogue.deleted,
+        attachments=rows.pack(state.attachments.rows.values()),
+        pieces=rows.pack(state.attachments.pieces.values()),
     )
 
 
@@ -67,6 +69,12 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
     tables = rows.read_tables(data)
     state = _load_definitions(tables)
     make_room = prepare(state)
+    for attachment in rows.unpack(tables.attachments, rows.ATTACHMENTS):
+        state.attachments.add(attachment)
+        make_room(_ROW_BYTES + len(attachment.properties))
+    for piece in rows.unpack(tables.pieces, rows.PIECES):
+        state.attachments.add(piece)
+        make_room(_ROW_BYTES + len(piece.content))
     _load_trees(state, tables, make_room)
     for row in rows.unpack(tables.messages, rows.MESSAGES):
         state.restore_message(row_mapping.build_message(row))

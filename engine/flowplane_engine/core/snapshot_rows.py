@@ -16,6 +16,7 @@ from msgspec.structs import astuple
 
 from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.core.attachment_rows import Attachment, AttachmentPiece
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
@@ -197,11 +198,15 @@ class Tables(_Row):
     seal: Seal = NO_SEAL
     start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
     deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
+    attachments: list[memoryview] = []
+    pieces: list[memoryview] = []
 
 
 _encoder = msgspec.msgpack.Encoder()
 _split_block = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 read_tables = msgspec.msgpack.Decoder(Tables).decode
+ATTACHMENTS = msgspec.msgpack.Decoder(list[Attachment])
+PIECES = msgspec.msgpack.Decoder(list[AttachmentPiece])
 PROCESSES = msgspec.msgpack.Decoder(list[ProcessRow])
 INSTANCES = msgspec.msgpack.Decoder(list[InstanceRow])
 WAITS = msgspec.msgpack.Decoder(list[WaitRow])

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from flowplane_engine.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.attachment_table import AttachmentTable
 from flowplane_engine.core.catalogue import Catalogue
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.instances import (
@@ -79,6 +80,7 @@ class State(WaitTables):
         self.catalogue = Catalogue()
         self.resources = Resources(self.catalogue)
         self.processes = ProcessVersions(self.catalogue)
+        self.attachments = AttachmentTable(self)
         self.latest: dict[str, Process] = {}
         self.documents = OpenDocuments()
         # The number of process instances started in each hour since 1970, for billing.
@@ -154,6 +156,7 @@ class State(WaitTables):
             e.LoopEnded: self._end_loop,
             e.CompensationStarted: self._start_compensation,
             **self._find_wait_appliers(),
+            **self.attachments.appliers,
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),

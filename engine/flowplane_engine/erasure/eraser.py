@@ -63,10 +63,34 @@ class Eraser:
             is_done = False
             if send is not None:
                 await send(*Cancel().plan(database, root))
+        self._mark_attachments(self._search.list_attachments(database, ended))
         for first in range(0, len(ended), _AT_ONCE):
             removal.remove_instances(database, self._events, ended[first : first + _AT_ONCE])
             await asyncio.sleep(0)
         return is_done
+
+    async def hide_attachments(self) -> None:
+        """Take the erased attachments off the list."""
+        for keys in self._search.find_attachments(self._database):
+            self._mark_attachments(keys)
+            await asyncio.sleep(0)
+
+    def _mark_attachments(self, keys: list[int]) -> None:
+        """The mark outlasts the instance that has led to them, which may go before the engine can be told."""
+        with transaction(self._database):
+            self._database.executemany("UPDATE attachments SET is_erased = 1 WHERE key = ?", zip(keys))
+
+    async def erase_attachments(self, send: Send | None) -> bool:
+        """Delete attachments, with `send` also from the engine, and return whether that has worked."""
+        await self.hide_attachments()
+        query = f"SELECT key FROM attachments WHERE is_erased LIMIT {_AT_ONCE}"
+        while keys := [key for (key,) in self._database.execute(query)]:
+            # A standby loses its rows by the log, because it needs them if it takes over before that.
+            if send is None or await send_purge(send, Purge(attachments=keys)) is None:
+                return False
+            with transaction(self._database):
+                self._database.executemany("DELETE FROM attachments WHERE key = ?", zip(keys))
+        return True
 
     async def erase_events(self, after: int = 0) -> bool:
         """Delete outside events after this number, and return whether there were any."""

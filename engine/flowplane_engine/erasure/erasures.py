@@ -115,6 +115,7 @@ class Erasures:
         if erasures and not self._is_applied(self._make_mark(erasures)):
             eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_sources))
             await eraser.erase_instances(None)
+            await eraser.hide_attachments()
             await eraser.erase_events()
             await eraser.erase_mentions()
             if search.matched:
@@ -191,6 +192,7 @@ class Erasures:
         eraser = Eraser(self._database, self._events, search)
         # Messages go first, because the end of an instance lets a kept one start the next.
         is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)
+        is_done &= await eraser.erase_attachments(send)
         await eraser.erase_events()
         await eraser.erase_mentions()
         self._forget_copies()

@@ -16,7 +16,7 @@ from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.erasure import schemas
-from flowplane_engine.erasure.search import Search, find_start, list_tree
+from flowplane_engine.erasure.search import Search, find_start, list_attachment_ids, list_tree
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.settings.retention import Periods, Retention
@@ -89,17 +89,17 @@ def _describe_periods(periods: Periods) -> schemas.Retention:
 
 @route("POST", "erasures", needs=Scope.READ_VARIABLES, proxy_status=HTTPStatus.ACCEPTED)
 def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.ErasureReport | schemas.ErasurePreview:
-    """Erase instances, or everything with a business key.
+    """Erase instances, documents, or everything with a business key.
 
     Nothing undoes this, not even a restore. Poll the report at `Location` until its `state` is `clean`.
     """
     business_key, follower = body.business_key.strip(), request.view.follower
-    if bool(business_key) == bool(body.instances):
-        raise Refused("Give either a business key, or the keys of instances.")
+    if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
+        raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
     if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
         detail = "The view does not show the present, so it cannot erase. Nothing was changed. Try again soon."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
-    erasure, roots = _draft(request, business_key, body.instances)
+    erasure, roots = _draft(request, business_key, body.instances, body.documents)
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
     if body.dry_run:
         known = (str(root) for root in sorted(roots) if list_tree(request.database, root))
@@ -111,7 +111,9 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
     return _describe(request, erasure)
 
 
-def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[Erasure, set[int]]:
+def _draft(
+    request: _Request, business_key: str, instances: list[int], attachments: list[str]
+) -> tuple[Erasure, set[int]]:
     """Return an erasure with its counts, and the keys of its top-level instances."""
     view, database = request.view, request.database
     events = None if view.events.is_unused else view.events.database
@@ -131,17 +133,21 @@ def _draft(request: _Request, business_key: str, instances: list[int]) -> tuple[
         )
     search = Search([erasure], frozenset(own), business_key)
     roots.update(*search.find_roots(database))
-    running = [is_running for root in roots for _, is_running in list_tree(database, root)]
+    running = {key: is_running for root in roots for key, is_running in list_tree(database, root)}
+    ids = {*map(str.strip, attachments), *list_attachment_ids(database, [*roots, *running])}
+    stored = "SELECT count(*) FROM attachments WHERE id = ?"
     counts = {
         "instance_count": len(running),
-        "running_count": sum(running),
+        "running_count": sum(running.values()),
+        "document_count": sum(database.execute(stored, (it,)).fetchone()[0] for it in ids),
         "message_count": sum(map(len, search.find_messages(database))),
         "event_count": len(set(chain(*search.find_events(events)))) if events else 0,
         "case_count": len({step[0] for step in chain(*search.find_steps(events))}) if events else 0,
     }
     # In an older backup, an instance may not have its business key yet.
     starts = {make_digest(secret, root): find_start(database, root) for root in roots}
-    return replace(erasure, roots=starts, counts=counts), roots
+    digests = tuple(make_digest(secret, [it]) for it in ids)
+    return replace(erasure, roots=starts, attachments=digests, counts=counts), roots
 
 
 def _find_root(request: _Request, key: int) -> int:
@@ -165,9 +171,9 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
     if running and not body.cancel_running:
         return f"This would erase {count_of(running, 'running instance')}. Wait, or confirm with cancel_running."
     kept = [*request.view.erasures.entries.values(), erasure]
-    if len(kept) > MAX_ERASURES or sum(len(it.roots) for it in kept) > _MAX_ROOTS:
+    if len(kept) > MAX_ERASURES or sum(len(it.roots) + len(it.attachments) for it in kept) > _MAX_ROOTS:
         return (
-            f"A cluster keeps at most {MAX_ERASURES:,} erasures with {_MAX_ROOTS:,} top-level instances. "
+            f"A cluster keeps at most {MAX_ERASURES:,} erasures with {_MAX_ROOTS:,} top-level instances and documents. "
             "Delete the reports of those whose data is in no backup any more."
         )
     return ""

@@ -19,7 +19,7 @@ class Retention(Tagged):
 
 
 class NewErasure(Input, kw_only=True):
-    """Either a business key or instances."""
+    """A business key, instances or documents."""
 
     business_key: Annotated[
         str,
@@ -29,6 +29,7 @@ class NewErasure(Input, kw_only=True):
     instances: Annotated[
         list[Key], msgspec.Meta(max_length=1000), about("Each is erased with its callers, and all that these called.")
     ] = []
+    documents: Annotated[list[str], msgspec.Meta(max_length=1000), about("Their ids, also after a deletion.")] = []
     cancel_running: Annotated[bool, about("Cancel instances that run. Otherwise they make the request fail.")] = False
     max_instances: Annotated[int, msgspec.Meta(ge=0), about("The request fails if more instances match.")] | None = None
     dry_run: Annotated[bool, about("If true, only count.", in_query=True)] = False
@@ -43,6 +44,7 @@ class ErasedCounts(TypedDict):
     message_count: int
     event_count: int
     case_count: int
+    document_count: int
 
 
 class ErasurePreview(ErasedCounts):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.contract.erasures import make_digest
 from flowplane_engine.events.keys import find_key, split_path
 from flowplane_engine.monitors.event_steps import locate_key
+from flowplane_engine.projection.attachments import select_ids
 
 if TYPE_CHECKING:
     import sqlite3
@@ -20,6 +22,7 @@ _AT_ONCE: Final = 1000
 _EVENTS_AT_ONCE: Final = 50
 # An instance from a snapshot has the snapshot's time instead of its start.
 _START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
+_ATTACHED: Final = select_ids("SELECT value FROM json_each(?1)")
 
 
 class Search:
@@ -43,13 +46,13 @@ class Search:
         self._variable_keys = {place for it in erasures for place in it.variable_keys}
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
-            for digest in (erasure.business_key, *erasure.roots):
+            for digest in (erasure.business_key, *erasure.roots, *erasure.attachments):
                 self._by_digest.setdefault(digest, []).append(erasure)
         # JSON may escape any other character.
         self._hint = max(re.findall("[A-Za-z0-9]+", business_key), key=len, default="")
 
-    def names(self, value: str | int | None, time: int, place: object = None) -> bool:
-        """Return whether a business key or an instance's key was erased at or after this time."""
+    def names(self, value: str | int | list[str] | None, time: int, place: object = None) -> bool:
+        """Return whether a business key, an instance's key or an attachment's id was erased at or after this time."""
         if not value or (time > self._until and not self._foreign):
             return False
         value = value.strip() if isinstance(value, str) else value
@@ -93,6 +96,25 @@ class Search:
         query = f"correlation_key, published_at FROM messages WHERE {self._may_match('correlation_key')}"
         for rows in _scan(database, "key", query):
             yield [key for key, text, time in rows if self.names(text, time)]
+
+    def find_attachments(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of attachments that were erased by their ids, or name an erased instance without a history."""
+        unknown = "CASE WHEN instance NOT IN (SELECT key FROM instances) THEN instance END"
+        for rows in _scan(
+            database, "key", f"id, created_at, {unknown} FROM attachments WHERE created_at <= ?", (self._until,)
+        ):
+            yield [key for key, text, time, owner in rows if self.names([text], time) or self._names_owner(owner, time)]
+
+    def _names_owner(self, instance: int | None, time: int) -> bool:
+        """Only the erasure knows when that instance has started."""
+        digests = [make_digest(secret, instance) for secret in self._secrets] if instance else []
+        is_earlier = any(time <= it.created_at for digest in digests for it in self._by_digest.get(digest, ()))
+        return is_earlier and self.names(instance, 0)
+
+    def list_attachments(self, database: sqlite3.Connection, instances: list[int]) -> list[int]:
+        """Return the keys of the attachments of erased instances."""
+        query = f"SELECT key FROM attachments WHERE id IN ({_ATTACHED}) AND created_at <= ?2"
+        return [key for (key,) in database.execute(query, (json.dumps(instances), self._until))]
 
     def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str]]]:
         """Yield names with correlation keys."""
@@ -148,6 +170,11 @@ def has_cases(database: sqlite3.Connection) -> bool:
     """Return whether the file of events has any case."""
     has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'monitor_cases'").fetchone()
     return bool(has_table and database.execute("SELECT 1 FROM monitor_cases").fetchone())
+
+
+def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> list[str]:
+    """Return the ids of the attachments of instances. Those that are deleted may still be in a backup."""
+    return [it for (it,) in database.execute(_ATTACHED, (json.dumps(instances),))]
 
 
 def find_start(database: sqlite3.Connection, key: int) -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from flowplane_engine.gateway.attachments import AttachmentCalls
 from flowplane_engine.gateway.controls import ControlCalls
 from flowplane_engine.gateway.decisions import DecisionCalls
 from flowplane_engine.gateway.definitions import DefinitionCalls
@@ -55,6 +56,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "UpdateJobRetries": jobs.update_retries,
         "UpdateJobTimeout": jobs.update_timeout,
         # Those of `own_protocol`.
+        **AttachmentCalls(partition).handlers,
         "GetProcessXml": definitions.get_process_xml,
         "CheckUnused": deletions.check_unused,
         "GetStartForm": definitions.get_start_form,

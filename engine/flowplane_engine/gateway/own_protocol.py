@@ -9,6 +9,7 @@ from typing import Any, Final, Self
 
 import msgspec
 
+from flowplane_engine.core.attachment_rows import Attachment
 from flowplane_engine.core.modification import Modification
 from flowplane_engine.gateway.search import Search
 
@@ -122,6 +123,47 @@ class AdHocActivation(OwnMessage):
     cancels_remaining: bool
 
 
+class NewAttachment(OwnMessage):
+    """Begins an upload."""
+
+    attachment: Attachment
+
+
+class AttachmentLookup(OwnMessage):
+    """Asks for a complete attachment."""
+
+    id: str
+
+
+class AttachmentLink(OwnMessage):
+    """The parts of a link."""
+
+    key: int
+    expires_at: int
+    signature: str
+
+
+class AttachmentFound(OwnMessage):
+    """An attachment, and the engine's time."""
+
+    attachment: Attachment
+    now: int = 0
+
+
+class PieceTransfer(OwnMessage):
+    """Brings a piece of an attachment, or asks for it."""
+
+    key: int
+    piece_key: int
+    content: bytes = b""
+
+
+class AttachmentRemoval(OwnMessage):
+    """The keys or ids of attachments."""
+
+    names: list[int | str]
+
+
 class ProcessPause(OwnMessage):
     """Pauses a process, or resumes it."""
 
@@ -161,8 +203,17 @@ class PartitionPurge(OwnMessage):
     pads: bool
 
 
+ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
+    "BeginAttachment": (NewAttachment, AttachmentFound),
+    "ContinueAttachment": (PieceTransfer, Done),
+    "FindAttachment": (AttachmentLookup, AttachmentFound),
+    "FollowAttachmentLink": (AttachmentLink, AttachmentFound),
+    "ReadAttachment": (PieceTransfer, Found),
+    "DeleteAttachments": (AttachmentRemoval, Removed),
+}
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
+    **ATTACHMENT_CALLS,
     "GetProcessXml": (Lookup, Found),
     "CheckUnused": (Lookup, Done),
     "GetStartForm": (Lookup, Found),

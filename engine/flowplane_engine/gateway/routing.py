@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.formats import CONTROLS_FORMAT
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
 from flowplane_engine.gateway.arguments import limit_duration
-from flowplane_engine.gateway.own_protocol import Lookup
+from flowplane_engine.gateway.own_protocol import ATTACHMENT_CALLS, Lookup
 from flowplane_engine.gateway.placement import Placement
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY
@@ -51,6 +51,7 @@ class Router:
         """The handlers, by the names of their methods."""
         homes = self._node.layout.message_partitions
         choices: dict[str, Callable[[Any], int]] = {
+            **dict.fromkeys(ATTACHMENT_CALLS, lambda _: FIRST_PARTITION),
             "DeployResource": lambda _: FIRST_PARTITION,
             "DeployProcess": lambda _: FIRST_PARTITION,
             "PauseProcess": lambda _: FIRST_PARTITION,

@@ -13,6 +13,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.change_user_task,
         Engine.complete_job,
         Engine.complete_user_task,
+        Engine.delete_attachments,
         Engine.delete_messages,
         Engine.delete_resource,
         Engine.deliver_message,

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core import events as e
 from flowplane_engine.core.documents import split
 from flowplane_engine.projection.aggregates import Aggregates, Change
+from flowplane_engine.projection.attachments import ADD_REFERENCES, ENCODED_MARK, list_references
 from flowplane_engine.projection.definitions import Definitions, Role
 from flowplane_engine.projection.end_order import EndOrder
 from flowplane_engine.projection.gaps import list_gaps, overlaps
@@ -206,6 +207,8 @@ class Elements:
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance, _ = self.locate(event.key)
+        if event.variables.find(ENCODED_MARK) > 0:
+            self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
         variables = split(event.variables)
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))

@@ -80,6 +80,20 @@ MIGRATIONS: Final = {
         ),
     ),
     5: Migration(search_tables.TABLES, {"job": "INT"}, search_tables.STATEMENTS),
+    # `is_erased`: the engine is yet to delete it. A reference outlives its variable's value, for erasures.
+    9: Migration(
+        tables={
+            "attachments": """(key INTEGER PRIMARY KEY, id TEXT, size INT, created_at INT, expires_at INT, instance INT,
+                is_erased INT, process_id TEXT, file_name TEXT, content_type TEXT, content_hash TEXT,
+                properties TEXT)""",
+            "attachment_references": "(instance INT, id TEXT, PRIMARY KEY (instance, id)) WITHOUT ROWID",
+        },
+        statements=(
+            *(f"CREATE INDEX attachments_by_{it} ON attachments ({it})" for it in ("id", "size", "instance")),
+            """CREATE TRIGGER IF NOT EXISTS delete_attachment_references AFTER DELETE ON instances
+                BEGIN DELETE FROM attachment_references WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core import events as e
 from flowplane_engine.core.snapshot_events import list_events
 from flowplane_engine.core.snapshot_rows import read_tables
+from flowplane_engine.projection import attachments
 from flowplane_engine.projection.aggregates import Aggregates
 from flowplane_engine.projection.database import key_range, transaction
 from flowplane_engine.projection.elements import Elements
@@ -28,6 +29,7 @@ _END_MISSING: Final = (
     "UPDATE incidents SET ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
     "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",
+    "DELETE FROM attachments WHERE {missing}",
     "DELETE FROM waits WHERE {missing}",
     "DELETE FROM messages WHERE state = 'buffered' AND {missing}",
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
@@ -36,6 +38,7 @@ _END_MISSING: Final = (
 # Their appliers know the buffer, or need none of its rows. Before any other event, the buffer is stored.
 _BUFFERED_EVENTS: Final = frozenset(
     {
+        *(e.AttachmentBegun, e.AttachmentDeleted),
         *(e.InstanceStarted, e.ElementEntered, e.TokenArrived, e.ElementLeft, e.VariablesSet),
         *(e.JobCreated, e.JobActivated, e.JobReleased, e.WaitEnded),
         *(e.TimerStarted, e.MessageSubscribed, e.SignalSubscribed, e.ConditionSubscribed, e.RemoteSubscribed),
@@ -65,6 +68,7 @@ class Projection:
         self._elements = Elements(database, partition)
         self._elements.definitions.add_missing_details()
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
+        self._appliers |= attachments.find_appliers(database)
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)

@@ -5,21 +5,19 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
-from multipart import MultipartError, MultipartSegment, PushMultipartParser, parse_options_header
-
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.deletions import HISTORY_REFUSAL
 from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.warnings import take_warnings
 from flowplane_engine.rest.bodies import Body
+from flowplane_engine.rest.form_data import read_parts
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestHandler, RestRequest, RestRoutes
 
-_MAX_PARTS: Final = 1000
 _HOW_TO_SEND: Final = "Send each file as multipart/form-data named resources, as `curl -F resources=@order.bpmn` does."
 _NO_MODELS: Final = dict.fromkeys(
     ("processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource")
@@ -28,9 +26,9 @@ _NO_MODELS: Final = dict.fromkeys(
 
 async def _deploy(request: RestRequest) -> dict[str, Any]:
     deployment = gateway.DeployResourceRequest()
-    for part, content in _read_parts(request.content_type, request.content):
+    for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND):
         if part.name == "tenantId":
-            deployment.tenantId = content.decode(errors="replace")
+            deployment.tenantId = str(content, errors="replace")
         elif part.name in ("resources", "resources[]"):
             deployment.resources.add(name=part.filename or "resource", content=bytes(content))
         else:
@@ -43,25 +41,6 @@ async def _deploy(request: RestRequest) -> dict[str, Any]:
         "deployments": [_NO_MODELS | _describe(item) for item in response.deployments],
         **({"warnings": warnings} if warnings else {}),
     }
-
-
-def _read_parts(content_type: str, content: bytes) -> list[tuple[MultipartSegment, bytearray]]:
-    media_type, options = parse_options_header(content_type)  # type: ignore[no-untyped-call]
-    if media_type != "multipart/form-data" or "boundary" not in options:
-        raise invalid_argument(_HOW_TO_SEND)
-    parts: list[tuple[MultipartSegment, bytearray]] = []
-    try:
-        with PushMultipartParser(options["boundary"], max_segment_count=_MAX_PARTS) as parser:
-            for item in parser.parse(content):
-                if isinstance(item, MultipartSegment):
-                    parts.append((item, bytearray()))
-                elif item:
-                    parts[-1][1].extend(item)
-    except MultipartError as error:
-        raise invalid_argument(
-            f"The body is not valid multipart/form-data of up to {_MAX_PARTS} parts: {error}"
-        ) from None
-    return parts
 
 
 def _describe(item: gateway.Deployment) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from functools import partial
 from http import HTTPStatus
@@ -10,8 +11,8 @@ from urllib.parse import parse_qsl
 
 import msgspec
 
-from flowplane_engine.gateway.statuses import NODE_ERRORS, to_rpc_error
 from flowplane_engine.rest import (
+    attachments,
     cluster,
     decisions,
     deployments,
@@ -22,11 +23,11 @@ from flowplane_engine.rest import (
     reads,
     user_tasks,
 )
+from flowplane_engine.rest.problems import describe_error, to_http_error
 from flowplane_engine.rest.request import RestRequest, WithParameters
 from flowplane_engine.rest.router import FoundRoute, RestRouter
 from flowplane_engine.rpc import RpcError, RpcStatus
-from flowplane_engine.rpc.dispatch import explain_error
-from flowplane_engine.rpc.http import HttpError, HttpResponse
+from flowplane_engine.rpc.http import FileResponder, HttpError, HttpResponse
 from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 _T = TypeVar("_T")
 
 ROUTES: Final[RestRoutes] = {
+    **attachments.ROUTES,
     **cluster.ROUTES,
     **deployments.ROUTES,
     **instances.ROUTES,
@@ -56,19 +58,6 @@ _PROBE: Final = "/status"
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Engine REST routes" lists the operations that it has, and those it lacks.'
 # Release 1.6.0 has accepted these on every route.
 _COMMON_PARAMETERS: Final = ("", "truncateValues")
-# Clients slow down and retry at 503, and look for the title RESOURCE_EXHAUSTED.
-_HTTP_STATUSES: Final = {
-    RpcStatus.INVALID_ARGUMENT: HTTPStatus.BAD_REQUEST,
-    RpcStatus.UNAUTHENTICATED: HTTPStatus.UNAUTHORIZED,
-    RpcStatus.NOT_FOUND: HTTPStatus.NOT_FOUND,
-    RpcStatus.ALREADY_EXISTS: HTTPStatus.CONFLICT,
-    RpcStatus.FAILED_PRECONDITION: HTTPStatus.CONFLICT,
-    RpcStatus.ABORTED: HTTPStatus.CONFLICT,
-    RpcStatus.UNIMPLEMENTED: HTTPStatus.NOT_IMPLEMENTED,
-    RpcStatus.RESOURCE_EXHAUSTED: HTTPStatus.SERVICE_UNAVAILABLE,
-    RpcStatus.UNAVAILABLE: HTTPStatus.SERVICE_UNAVAILABLE,
-    RpcStatus.DEADLINE_EXCEEDED: HTTPStatus.GATEWAY_TIMEOUT,
-}
 
 
 class RestService:
@@ -86,6 +75,7 @@ class RestService:
         self._topology = topology
         self._authorize = authorize
         self._view = view
+        self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
@@ -96,13 +86,21 @@ class RestService:
         if not path.startswith(f"{_PREFIX}/"):
             raise HttpError(HTTPStatus.NOT_FOUND, f"This address speaks gRPC, and REST below {_PREFIX}/.")
         path = path.removeprefix(_PREFIX)
-        if path != _PROBE:
+        if path != _PROBE and not path.startswith(attachments.LINK_PATH):
             check_access(head, self._authorize)
         if (found := self._router.find("GET" if head.method == "HEAD" else head.method, path)) is None:
             # A 404 would tell the client that the thing that it asks for does not exist.
             detail = f"This engine has no {head.method} {_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
-            raise _to_http_error(RpcStatus.UNIMPLEMENTED, detail)
-        return partial(self._respond, found, _read_parameters(query, ROUTES[found.route]) if query else {}, head)
+            raise to_http_error(RpcStatus.UNIMPLEMENTED, detail)
+        respond = partial(self._respond, found, _read_parameters(query, ROUTES[found.route]) if query else {}, head)
+        if found.route not in attachments.TRANSFERS:
+            return respond
+        # Anybody can send a GET for a link, so it must not take the room for files with a body.
+        return FileResponder(partial(self._transfer, respond), attachments.MAX_UPLOAD_BYTES * (head.method == "POST"))
+
+    async def _transfer(self, respond: Responder, content: bytes) -> HttpResponse:
+        async with self._transfers:
+            return await respond(content)
 
     async def _respond(
         self, found: FoundRoute, parameters: dict[str, str], head: HttpHead, content: bytes
@@ -122,20 +120,13 @@ class RestService:
             return describe_error(error, route).describe(head.target)
 
 
-def describe_error(error: Exception, route: str) -> HttpError:
-    """Return the problem for whatever a handler has raised."""
-    if isinstance(error, HttpError):
-        return error
-    return _to_http_error(*explain_error(to_rpc_error(error) if isinstance(error, NODE_ERRORS) else error, route))
-
-
 def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:
     """Return what `authorize` makes of a request's token, or raise `HttpError`."""
     if authorize is not None:
         try:
             return authorize(head.authorization)
         except RpcError as error:
-            raise _to_http_error(error.status, error.message) from None
+            raise to_http_error(error.status, error.message) from None
     if head.origin:
         # Otherwise any web page that a developer opens could deploy to the engine on their laptop.
         raise HttpError(HTTPStatus.FORBIDDEN, "An engine without access tokens takes no requests from web pages.")
@@ -147,16 +138,7 @@ def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:
     own = handler.names if isinstance(handler, WithParameters) else ()
     for name, value in parse_qsl(query, keep_blank_values=True):
         if name not in (*_COMMON_PARAMETERS, *own):
-            raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
+            raise to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
         if parameters.setdefault(name, value) != value:
-            raise _to_http_error(RpcStatus.INVALID_ARGUMENT, f"The query parameter {name!r} has several values.")
+            raise to_http_error(RpcStatus.INVALID_ARGUMENT, f"The query parameter {name!r} has several values.")
     return parameters
-
-
-def _to_http_error(status: RpcStatus, message: str) -> HttpError:
-    return HttpError(
-        _HTTP_STATUSES.get(status, HTTPStatus.INTERNAL_SERVER_ERROR),
-        message,
-        title="INVALID_STATE" if status is RpcStatus.FAILED_PRECONDITION else status.name,
-        headers=(("www-authenticate", "Bearer"),) if status is RpcStatus.UNAUTHENTICATED else (),
-    )

@@ -13,7 +13,7 @@ from flowplane_engine.rpc.call import Call
 from flowplane_engine.rpc.dispatch import dispatch_call, explain_error
 from flowplane_engine.rpc.frames import ConnectionFault, ErrorCode, StreamFault
 from flowplane_engine.rpc.headers import HeaderReader, MalformedHeadersError
-from flowplane_engine.rpc.http import HttpError, HttpHead, HttpService, check_body_length, reserve_body
+from flowplane_engine.rpc.http import FileResponder, HttpError, HttpHead, HttpService, check_body_length, reserve_body
 from flowplane_engine.rpc.limits import ByteBudget, Limits
 from flowplane_engine.rpc.messages import check_length
 from flowplane_engine.rpc.method import Method
@@ -259,6 +259,8 @@ class Calls:
             if call.head.refusal is not None:
                 raise HttpError(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, call.head.refusal[1])
             call.responder = self._service(head)
+            if type(call.responder) is FileResponder and call.responder.max_body_bytes and not call.has_request:
+                self._sender.write(frames.encode_window_update(call.stream_id, call.responder.max_body_bytes))
         except HttpError as error:
             call.refusal = error
 
@@ -266,11 +268,12 @@ class Calls:
         """Reserve buffer space for part of a body, unless its request is refused."""
         if call.refusal is None:
             try:
-                check_body_length(call.received_bytes, self._limits.message_bytes)
-                reserve_body(self._budget, size)
+                check_body_length(call.responder, call.received_bytes, self._limits.message_bytes)
+                reserve_body(call.responder, self._budget, size)
                 call.reserved_bytes += size
             except HttpError as error:
-                call.refusal = error
+                self._budget.release(call.reserved_bytes)
+                call.refusal, call.body, call.reserved_bytes = error, b"", 0
         return call.refusal is None
 
     def _expire(self, call: Call) -> None:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from flowplane_engine.rpc.call import Call
 from flowplane_engine.rpc.headers import RESPONSE_HEADERS, encode_fields, encode_http_response
+from flowplane_engine.rpc.http import fit_response
 from flowplane_engine.rpc.messages import parse_request
 from flowplane_engine.rpc.sender import Sender
 from flowplane_engine.rpc.status import RpcError, RpcStatus
@@ -69,7 +70,8 @@ async def _respond_http(call: Call, sender: Sender) -> None:
         response = call.refusal.describe(head.target)
     else:
         assert call.responder is not None
-        response = await call.responder(bytes(call.body))
+        call.body = bytes(call.body)
+        response = fit_response(call.responder, sender.budget, head, await call.responder(call.body))
     if call.has_ended:
         return
     sender.send_headers(call, encode_http_response(response))

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+from flowplane_engine.rpc.limits import BUFFERED_FILES_BYTES, MEGABYTE
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -20,6 +22,7 @@ class HttpHead:
 
     Attributes:
         event_headers: the attributes of a CloudEvent, without their prefix `ce-`.
+        base_url: the scheme and host by which the client has reached the server.
     """
 
     method: str
@@ -31,6 +34,7 @@ class HttpHead:
     event_headers: tuple[tuple[str, str], ...] = ()
     if_match: str | None = None
     idempotency_key: str = ""
+    base_url: str = ""
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
@@ -40,7 +44,11 @@ class HttpHead:
         request = method.decode("latin-1"), target.decode("latin-1")
         if_match = fields[b"if-match"].decode("latin-1") if b"if-match" in fields else None
         key = fields.get(b"idempotency-key", b"").decode("latin-1")
-        return cls(*request, authorization, content_type, origin, traceparent, _find_event(fields), if_match, key)
+        host = fields.get(b":authority") or fields.get(b"host")
+        base_url = (b"%s://%s" % (fields.get(b":scheme", b"http"), host)).decode("latin-1") if host else ""
+        return cls(
+            *request, authorization, content_type, origin, traceparent, _find_event(fields), if_match, key, base_url
+        )
 
 
 def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
@@ -91,20 +99,46 @@ Responder: TypeAlias = Callable[[bytes], Awaitable[HttpResponse]]
 HttpService: TypeAlias = Callable[[HttpHead], Responder]
 
 
+class FileResponder(NamedTuple):
+    """A responder whose requests and responses are longer than others, and may have less of the server's memory."""
+
+    respond: Responder
+    max_body_bytes: int
+
+    def __call__(self, body: bytes) -> Awaitable[HttpResponse]:
+        """Respond."""
+        return self.respond(body)
+
+
 def serve_nothing(_: HttpHead) -> Responder:
     """Refuse every request, for a server that has only gRPC methods."""
     raise HttpError(HTTPStatus.NOT_FOUND, "This address speaks gRPC.")
 
 
-def check_body_length(length: int, limit_bytes: int) -> None:
+def check_body_length(responder: Responder | None, length: int, usual_bytes: int) -> None:
     """Raise `HttpError` for a body that is too long."""
-    if length > limit_bytes:
+    if length > (limit_bytes := responder.max_body_bytes if type(responder) is FileResponder else usual_bytes):
         detail = f"The request is too long. The limit is {limit_bytes} bytes."
         raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
 
 
-def reserve_body(budget: ByteBudget, size: int) -> None:
+def reserve_body(responder: Responder | None, budget: ByteBudget, size: int) -> None:
     """Count a part of a body against the server's memory, or raise `HttpError`."""
-    if not budget.reserve(size):
-        detail = "The server has no room for another long request now. Try again later."
-        raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="RESOURCE_EXHAUSTED")
+    if _lacks_room_for_file(responder, budget, size) or not budget.reserve(size):
+        raise _no_room()
+
+
+def fit_response(responder: Responder, budget: ByteBudget, head: HttpHead, response: HttpResponse) -> HttpResponse:
+    """Return the response, or a refusal of a large download while too much waits for slow clients."""
+    size = len(response.body)
+    is_refused = size > MEGABYTE and head.method == "GET" and _lacks_room_for_file(responder, budget, size)
+    return _no_room().describe(head.target) if is_refused else response
+
+
+def _lacks_room_for_file(responder: Responder | None, budget: ByteBudget, size: int) -> bool:
+    return type(responder) is FileResponder and budget.used_by_all + size > BUFFERED_FILES_BYTES
+
+
+def _no_room() -> HttpError:
+    detail = "The server has no room for another long request now. Try again later."
+    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="RESOURCE_EXHAUSTED")

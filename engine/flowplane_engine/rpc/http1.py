@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import h11
 
-from flowplane_engine.rpc.http import HttpError, HttpHead, check_body_length, reserve_body
+from flowplane_engine.rpc.http import HttpError, HttpHead, check_body_length, fit_response, reserve_body
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -53,6 +53,7 @@ class Http1Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Take over a connection on which a request has begun."""
         self._transport = cast("asyncio.Transport", transport)
+        self._scheme = b"https" if transport.get_extra_info("ssl_object") else b"http"
 
     def connection_lost(self, error: Exception | None) -> None:
         """Cancel the request of a client that has left."""
@@ -161,17 +162,18 @@ class Http1Connection(asyncio.Protocol):
 
     def _admit(self, request: h11.Request) -> None:
         fields = dict(request.headers)
+        fields[b":scheme"] = self._scheme
         self._head = HttpHead.read(request.method, request.target, fields)
         responder = self._service(self._head)
-        check_body_length(int(fields.get(b"content-length", 0)), self._limits.message_bytes)
+        check_body_length(responder, int(fields.get(b"content-length", 0)), self._limits.message_bytes)
         self._responder = responder
         if self._parser.they_are_waiting_for_100_continue:
             self._transport.write(self._parser.send(h11.InformationalResponse(status_code=100, headers=[])))
 
     def _add_data(self, data: bytes | bytearray) -> None:
         if self._responder is not None:
-            check_body_length(len(self._body) + len(data), self._limits.message_bytes)
-            reserve_body(self._budget, len(data))
+            check_body_length(self._responder, len(self._body) + len(data), self._limits.message_bytes)
+            reserve_body(self._responder, self._budget, len(data))
             self._reserved_bytes += len(data)
             self._body += data
 
@@ -191,7 +193,7 @@ class Http1Connection(asyncio.Protocol):
             self._body.clear()
 
     async def _respond(self, responder: Responder, body: bytes) -> None:
-        self._send(await responder(body))
+        self._send(fit_response(responder, self._budget, self._head, await responder(body)))
 
     def _end_task(self, task: asyncio.Task[None]) -> None:
         self._task = None
@@ -211,7 +213,7 @@ class Http1Connection(asyncio.Protocol):
         send = self._parser.send
         head = send(h11.Response(status_code=status.value, reason=status.phrase, headers=headers))
         body = send(h11.Data(response.body)) if response.body and self._head.method != "HEAD" else b""
-        self._transport.write(head + body + send(h11.EndOfMessage()))
+        self._transport.write(b"".join((head, body, send(h11.EndOfMessage()))))
         if self._is_writing_paused:
             self._wait_for_reader(len(body))
 

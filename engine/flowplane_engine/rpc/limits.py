@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import Final
 
 MEGABYTE: Final = 1024 * 1024
+# While the server has buffered this much, it takes no file and sends no large one.
+BUFFERED_FILES_BYTES: Final = 32 * MEGABYTE
 # Bursts are allowed: unused rate accumulates for up to this many seconds.
 _BURST_SECONDS: Final = 10
 
@@ -50,6 +52,11 @@ class ByteBudget:
         self.used = 0
         self._limit = limit
         self._parent = parent
+
+    @property
+    def used_by_all(self) -> int:
+        """What the whole server has buffered."""
+        return (self._parent or self).used
 
     def reserve(self, size: int) -> bool:
         """Count more bytes, unless a limit forbids it."""

@@ -40,7 +40,7 @@ class Sender:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, budget: ByteBudget, unread_bytes: int) -> None:
         self._loop = loop
-        self._budget = budget
+        self.budget = budget
         self._unread_bytes = unread_bytes
         self._transport: asyncio.Transport | None = None
         self._pieces: list[bytes] = []
@@ -130,7 +130,7 @@ class Sender:
         if self._has_room(call, size):
             self._write_data(call, data)
             return
-        if not self._budget.reserve(size):
+        if not self.budget.reserve(size):
             raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, "The client does not read its responses.")
         call.unsent = memoryview(data)
         call.sent = self._loop.create_future()
@@ -140,7 +140,7 @@ class Sender:
             await call.sent
         finally:
             call.unsent = call.sent = None
-            self._budget.release(size)
+            self.budget.release(size)
 
     def end_data(self, call: Call) -> None:
         """End a response that has no status of gRPC."""

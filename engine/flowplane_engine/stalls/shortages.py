@@ -1,10 +1,10 @@
-"""Reports a shortage of memory or disk, or of room for messages, and names what uses it."""
+"""Reports a shortage of memory or disk, or of room for messages or documents, and names what uses it."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.protocol import MESSAGE_QUOTA
+from flowplane_engine.contract.protocol import ATTACHMENT_QUOTA, MESSAGE_QUOTA
 from flowplane_engine.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ _SHORTAGES: Final = {
     "memory_full": ("memory", "Memory is full", "New instances and deployments are rejected, and timers wait."),
     "disk_low": ("disk", "The disk of node {} is nearly full", "It rejects new instances and deployments."),
     "disk_full": ("disk", "The disk of node {} is full", "It rejects all commands."),
+    ATTACHMENT_QUOTA: ("documents", "The quota for documents is nearly used up", "Uploads beyond it are rejected."),
     MESSAGE_QUOTA: (
         "messages",
         "The quota for messages is nearly used up",
@@ -39,20 +40,28 @@ class Shortages:
         stalls = {}
         for name, (subject, summary, effect) in _SHORTAGES.items():
             if name in progress.shortages and (use := progress.use) is not None:
-                others = [] if subject == "messages" else _list_others(use, subject)
-                users = sorted(_list_messages(use, subject) + others, reverse=True)
+                users = sorted(_list_users(use, subject), reverse=True)
                 named = [it for it in users[:_NAMED] if it[0] >= _NAMED_SHARE * users[0][0]]
                 largest = "; ".join(f"{text} ({_describe_size(size)})" for size, text, _ in named)
                 explanation = (
                     f"{effect} {_describe_files(use) if subject == 'disk' else ''}The most is taken by: {largest}."
                 )
                 advice = users[0][2] if users else ""
-                advice += " Or raise the quota." if subject == "messages" else " Or give the cluster a larger size."
+                advice += " Or raise the quota." if name.endswith("quota") else " Or give the cluster a larger size."
                 title = summary.format(", ".join(map(str, progress.shortages[name])))
                 since = self._since.get(subject, progress.now)
                 stalls[subject] = Stall(Reason.SHORTAGE, title, explanation, advice, 0, since, subject)
         self._since = {subject: stall.since for subject, stall in stalls.items()}
         return list(stalls.values())
+
+
+def _list_users(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
+    advice = "Delete the documents that nobody needs, and give new ones an expiry."
+    attachments = [(use.documents_size, count_of(use.document_count, "document"), advice)]
+    if subject == "documents":
+        return attachments
+    others = [] if subject == "messages" else _list_others(use, subject)
+    return _list_messages(use, subject) + others + (attachments if subject == "disk" and use.document_count else [])
 
 
 def _measure(use: MessageUse | ProcessUse, subject: str) -> int:

@@ -10,7 +10,7 @@ from flowplane_engine.events import routes as events
 from flowplane_engine.exports import routes as exports
 from flowplane_engine.monitors import case_routes, comparison_routes
 from flowplane_engine.monitors import routes as monitors
-from flowplane_engine.queries import instance, instances, overview, processes, waits
+from flowplane_engine.queries import attachments, instance, instances, overview, processes, waits
 from flowplane_engine.queries.diagram import routes as diagram
 from flowplane_engine.repairs import routes as repairs
 from flowplane_engine.sources import routes as sources
@@ -27,6 +27,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     instances.route,
     instance.route,
     waits.route,
+    attachments.route,
     events.route,
     repairs.route,
     alerts.route,

@@ -8,7 +8,7 @@ from tests.backup.store import Prefix, back_up, restart
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, NodeProcess
-from tests.rest.client import result_of
+from tests.rest.client import SCAN, result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 
@@ -29,12 +29,14 @@ def list_files_with_data(folder):
 def fill(client):
     """Return the key of an instance that stays."""
     client.deploy(ONE_TASK)
-    variables = {"note": "canary " * 3000}
+    result_of(client.http.post("documents?documentId=kept", files={"file": SCAN}))
+    variables = {"note": "canary " * 3000, "scans": [client.upload(b"canary " * 50_000, fileName="canary.pdf")]}
     ended, _ = (
         client.post("/process-instances", processDefinitionId="process", businessId=KEY, variables=variables)
         for _ in range(2)
     )
     assert ended["businessId"] == KEY
+    client.upload(b"canary", processInstanceKey=ended["processInstanceKey"])
     client.post(f"/process-instances/{ended['processInstanceKey']}/cancellation")
     client.post("/messages/publication", name="paid", correlationKey=KEY, timeToLive=3_600_000, variables=variables)
     send(client, [event(1, subject=KEY, data=variables), event(2, subject="bob")])
@@ -45,7 +47,7 @@ def fill(client):
 
 def erase(client):
     report = result_of(client.request("POST", "erasures", json={"business_key": KEY, "cancel_running": True}))
-    assert [report[f"{it}_count"] for it in ("instance", "running", "message", "event")] == [2, 1, 1, 1]
+    assert [report[f"{it}_count"] for it in ("instance", "running", "message", "event", "document")] == [2, 1, 1, 1, 2]
 
 
 def wait_for_note(client, text):
@@ -85,6 +87,7 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
     ):
         assert (client.keys(), client.keys("messages"), len(client.ask("events")["items"])) == ([other], [], 1)
         check_clean(client, node.folder, other)
+        assert (client.download({"documentId": "kept"}), client.ask("documents")["total"]) == (SCAN, 1)
         assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [other]
 
 

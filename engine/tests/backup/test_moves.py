@@ -12,6 +12,7 @@ from tests.cluster.client import Client, wait_until
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
+from tests.rest.client import SCAN
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
@@ -72,7 +73,7 @@ def test_a_node_moves_under_load_with_its_port_history_and_export(tmp_path, pref
         prefix.write(prefix.segments()[0], b"damaged")
 
         finish_order(client)
-        running = source.create()
+        running, document = source.create(), client.upload(SCAN)
         (job,) = source.take_jobs()
         send(client, event("before"))
         past, settings = read_past(client), read_settings(client)
@@ -100,6 +101,7 @@ def test_a_node_moves_under_load_with_its_port_history_and_export(tmp_path, pref
             load.advance()
 
         assert (read_past(client), read_settings(client)) == (past, settings)
+        assert (client.download(document), client.ask("documents")["total"]) == (SCAN, 1)
         assert clients.complete(job)
         keys = load.check(earlier=2)
         assert max(key % 2**51 for key in keys) < 100_000

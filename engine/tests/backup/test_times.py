@@ -13,6 +13,7 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, finish, note_time, progress, restart, with_limit
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer
 from tests.node.process import NodeProcess
+from tests.rest.client import SCAN, Rest
 
 pytestmark = pytest.mark.faults
 
@@ -39,21 +40,25 @@ def fetch_time(node, prefix, moment):
 
 
 def test_every_time_has_exactly_the_commands_before_it_on_all_partitions(tmp_path, prefix):
-    partitions, history = ("--partitions", "3"), {}
-    with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, *partitions) as node:
+    partitions, history, documents = ("--partitions", "3"), {}, []
+    with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, *partitions) as node, Rest(node.port) as rest:
         node.deploy()
         node.wait_until(prefix.points)
         waiting = set()
         for round_number in range(4):
             waiting |= {node.create() for _ in range(4)}
             node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=waiting.pop()))
+            documents.append(rest.upload(SCAN))
             history[moment := note_time()] = set(waiting)
             if round_number % 2:
                 node.wait_until(lambda moment=moment: find_point(prefix, moment))
 
-    for moment, expected in history.items():
+    for count, (moment, expected) in enumerate(history.items(), 1):
         in_berlin = moment.astimezone(timezone(timedelta(hours=1)))
-        assert instances_at(prefix, in_berlin, tmp_path, *partitions) == expected
+        options = *prefix.restoring_time(in_berlin), *partitions
+        with NodeProcess(tmp_path / f"copy-{count}", *options) as copy, Rest(copy.port) as rest:
+            assert copy.waiting_instances() == expected
+            assert list(map(rest.download, documents)) == [SCAN] * count + [None] * (4 - count)
 
 
 def test_a_restore_point_counts_what_is_running_and_holds_no_workflow_data(archiving, prefix):

@@ -1,11 +1,16 @@
 """The official Python client of the REST interface, with TLS and tokens. It rejects a response that lacks a member."""
 
 import asyncio
+import hashlib
 import json
+import ssl
+from io import BytesIO
 
 import camunda_orchestration_sdk as sdk
+import httpx
 import pytest
 from camunda_orchestration_sdk import errors, models
+from camunda_orchestration_sdk.types import File
 from flowplane_engine import __version__
 from tests.bpmn.build import (
     ad_hoc,
@@ -24,6 +29,7 @@ from tests.bpmn.build import (
     user_task,
 )
 from tests.dmn.build import DISCOUNT
+from tests.rest.client import SCAN
 
 
 @pytest.fixture
@@ -253,3 +259,50 @@ def test_a_condition_starts_an_instance_whose_ad_hoc_elements_a_client_chooses(c
     assert job.variables["to"] == "ada"
     client.complete_job(job.job_key, data=models.JobCompletionRequest())
     assert take_job(client, "sdk-after").process_instance_key == started.process_instance_key
+
+
+def test_a_photo_is_uploaded_downloaded_shared_and_deleted(client, access):
+    photo = (SCAN * 17)[: 10 * 2**20]
+    metadata = {
+        "fileName": "Straße 1.jpg",
+        "expiresAt": "2099-01-01T00:00:00+00:00",
+        "processDefinitionId": "claims",
+        "processInstanceKey": "2251799813685249",
+        "customProperties": {"pages": [1, 2]},
+    }
+    upload = models.CreateDocumentData(
+        File(BytesIO(photo), "a", "image/jpeg"), models.DocumentMetadata.from_dict(metadata)
+    )
+    stored = client.create_document(data=upload, document_id=(name := "claims/ä 1"))
+    assert stored.to_dict() == {
+        "camunda.document.type": "camunda",
+        "storeId": "flowplane",
+        "documentId": name,
+        "contentHash": hashlib.sha256(photo).hexdigest(),
+        "metadata": metadata | {"contentType": "image/jpeg", "size": len(photo)},
+    }
+    assert client.get_document(name, store_id="flowplane", content_hash=stored.content_hash).payload.read() == photo
+    with pytest.raises(errors.ApiError, match="another contentHash"):
+        client.get_document(name, content_hash="0")
+    other = models.CreateDocumentData(File(BytesIO(b"other"), "b"))
+    with pytest.raises(errors.ApiError, match="exists already"):
+        client.create_document(data=other, document_id=name)
+
+    url = client.create_document_link(name, data=models.DocumentLinkRequest(time_to_live=600_000)).url
+    with httpx.Client(verify=ssl.create_default_context(cafile=access["SSL_CERT_FILE"]), trust_env=False) as stranger:
+        assert stranger.get(url).content == photo
+        assert stranger.get(url.replace("document-links", "documents")).status_code == 401
+        client.delete_document(name)
+        with pytest.raises(errors.NotFoundError):
+            client.delete_document(name)
+        client.create_document(data=other, document_id=name)
+        assert stranger.get(url).status_code == 404
+
+
+def test_a_batch_names_the_files_that_it_has_not_stored(client):
+    metadata = [models.DocumentMetadata.from_dict(it) for it in ({"expiresAt": "2001-01-01T00:00:00Z"}, {})]
+    files = [File(BytesIO(b"1"), "old.txt"), File(BytesIO(SCAN), "new.pdf")]
+    result = client.create_documents(data=models.CreateDocumentsData(files, metadata), store_id="aws")
+    assert [(it.file_name, it.status) for it in result.failed_documents] == [("old.txt", 400)]
+    (created,) = result.created_documents
+    assert (created.store_id, client.get_document(created.document_id).payload.read()) == ("aws", SCAN)

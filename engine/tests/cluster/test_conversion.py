@@ -12,6 +12,7 @@ from tests.bpmn.build import catch, end, message, process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, PAGING_ALL, suspend
+from tests.rest.client import SCAN
 from tests.view.client import ViewClient, find_view
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
@@ -83,6 +84,7 @@ def test_all_is_kept_at_a_second_attempt_and_outlives_the_first_folder(cluster, 
     suspend(find_view(node))
     unsent = finish_order(client)
     send(client, event("unread"))
+    document = client.upload(SCAN)
     node.create()
     (activated,) = node.take_jobs()
     waiting = node.create()
@@ -104,7 +106,7 @@ def test_all_is_kept_at_a_second_attempt_and_outlives_the_first_folder(cluster, 
     shutil.rmtree(node.folder)
     cluster.start(0)
 
-    assert cluster.count_instances() == 4
+    assert (cluster.count_instances(), client.download(document)) == (4, SCAN)
     instances, events = read_past(client)
     assert {it["key"]: it["is_partial"] for it in instances} == {sent: False, unsent: False}
     assert len(events) == 2

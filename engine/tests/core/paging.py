@@ -29,6 +29,7 @@ def page_out(state, random=None):
     items = [(pages.store_tree, it) for it in list_roots(state) if it.key not in state.stopped]
     items += [(pages.store_message, it) for it in state.messages.values()]
     items += [(pages.store_remote, *it.values()) for it in state.remote_subscriptions.values() if len(it) == 1]
+    state.attachments.page_out()
     for store, item in items:
         if random is None or random.random() < 0.2:
             store(item)

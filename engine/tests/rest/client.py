@@ -1,8 +1,12 @@
 """A plain HTTP client, for requests that the official clients do not let one make."""
 
+import json
 import time
 
 import httpx
+
+# Three pieces, of which no two are alike.
+SCAN = bytes(range(251)) * 2500
 
 
 class Rest:
@@ -42,6 +46,16 @@ class Rest:
 
     def start(self, process_id="process", **variables):
         return self.post("process-instances", processDefinitionId=process_id, variables=variables)["processInstanceKey"]
+
+    def upload(self, content, **metadata):
+        """Return a new document's reference."""
+        return result_of(self.http.post("documents", files={"file": content}, data={"metadata": json.dumps(metadata)}))
+
+    def download(self, reference):
+        """Return a document's content, or None if there is no such document."""
+        response = self.send("GET", f"documents/{reference['documentId']}")
+        assert response.status_code in (200, 404), response.text
+        return response.content if response.is_success else None
 
     def take_jobs(self, job_type):
         poll = {"type": job_type, "timeout": 60_000, "maxJobsToActivate": 100, "requestTimeout": -1}

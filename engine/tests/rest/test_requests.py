@@ -112,13 +112,14 @@ def test_an_engine_without_room_tells_clients_to_slow_down(rest, harness):
     assert (response.status_code, response.json()["title"]) == (503, "RESOURCE_EXHAUSTED")
 
 
-def test_only_the_status_needs_no_token():
+def test_only_the_status_and_links_need_no_token():
     def authorize(header):
         if header != "Bearer valid":
             raise RpcError(RpcStatus.UNAUTHENTICATED, "It needs a token.")
 
     with Harness(authorize) as harness, Rest(harness.port) as rest:
-        for method, path in (route.format(key=1).split(" /") for route in ROUTES if route != "GET /status"):
+        closed = ROUTES.keys() - {"GET /status", "GET /document-links/{name}"}
+        for method, path in (route.format(key=1, name="a").split(" /") for route in closed):
             assert_refused(response := rest.send(method, path), 401, "needs a token")
             assert response.headers["www-authenticate"] == "Bearer"
         assert rest.http.get("topology", headers={"authorization": "Bearer valid"}).json()["clusterSize"] == 1

@@ -8,6 +8,7 @@ from tests.backup.store import with_limit
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
+from tests.rest.client import SCAN
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
@@ -74,7 +75,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})
     # The logs lose these, so that only the views' files have them.
     send(client, event("old"))
-    old = finish_order(client)
+    old, documents = finish_order(client), [client.upload(SCAN)]
     for _ in range(2):
         finish_order(client)
         cluster.take_snapshots()
@@ -84,6 +85,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     receiver.statuses["/export"] = [503] * 100
     unsent = finish_order(client)
     send(client, event("new"))
+    documents.append(client.upload(SCAN))
     past, files = read_past(client), read_files(cluster.nodes[first])
     # The real instance comes last, when the node is gone.
     keys = [*range(2**51 + 10**6, 2**51 + 10**6 + 400), key]
@@ -114,6 +116,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     lose(cluster, second)
     client = connect(min(cluster.running))
     assert read_past(client) == past
+    assert list(map(client.download, documents)) == [SCAN, SCAN]
     assert not client.ask(f"instances/{old}")["is_partial"]
 
     (standby,) = (cluster.nodes[it] for it in cluster.running.keys() - {wait_for_views(cluster)})
@@ -121,3 +124,4 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     change(client, "POST", "rebuild")
     wait_until(lambda: standby.errors.count("view_copied") > copies)
     assert old not in client.keys(state="completed")
+    assert client.ask("documents")["total"] == 2

@@ -82,6 +82,26 @@ def test_messages_are_deleted_by_their_exact_name(view, view_engine, browser, ap
     assert [it["name"] for it in api(bob).get(f"/api/v1{view}/limits").json()["use"]["messages"]] == ["paid"]
 
 
+def test_a_team_sees_what_takes_the_quota_for_documents_and_frees_it(view, view_engine, browser, api, alice):
+    client, rest = browser(alice), api(alice)
+    for name, size in (("small", 1), ("a, b", 2000), ("c", 5)):
+        view_engine.command(f"documents?documentId={name}", files={"file": (f"<b>{name}.pdf", bytes(size))})
+    assert rest.patch(f"/api/v1{view}/limits", {"document_count": 3}, format="json").status_code == 200
+    assert all(it in text_of(client, f"{view}/limits") for it in ("3 documents", "documents is nearly used up"))
+    wait_for(lambda: "3 documents" in rest.get(f"/api/v1{view}/stalls").text or None, seconds=60, what="The stall")
+    assert [it["id"] for it in rest.get(f"/api/v1{view}/documents").json()["items"]] == ["a, b", "c", "small"]
+    page = client.get(f"{view}/documents?name=SMALL").text
+    assert ("&lt;b&gt;small.pdf" in page, "c.pdf" in page) == (True, False)
+    assert "2 documents" in client.post(f"{view}/erasures/new", {"documents": "a, b\r\n\r\n c"}).text
+    assert "Delete 1 document?" in client.post(url := f"{view}/documents/delete", {"id": "a, b"}).text
+
+    assert "deleted 1 document" in client.post(url, {"id": "a, b", "confirmed": "yes"}, follow=True).text
+    deleted = rest.post(f"/api/v1{view}/documents/deletion", {"ids": ["a, b", "c", "small"]}, format="json")
+
+    assert (deleted.json()["count"], rest.get(f"/api/v1{view}/limits").json()["use"]["documents_size"]) == (2, 0)
+    rest.patch(f"/api/v1{view}/limits", {"document_count": None}, format="json")
+
+
 def test_an_earlier_release_is_told_to_upgrade(view, cluster, api, bob):
     Cluster.objects.filter(pk=cluster.pk).update(release="1.6.0")
     for response in (api(bob).get(f"/api/v1{view}/limits"), api(bob).post(f"/api/v1{view}/processes/orders/pause")):

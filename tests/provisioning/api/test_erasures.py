@@ -57,7 +57,7 @@ def test_the_console_erases_after_a_confirmation_and_the_audit_trail_only_counts
     assert report in text_of(pages, f"{view}/retention")
     set_role("flowplane_system")
     changes = AuditEvent.objects.get(action="cluster.data_erased").changes
-    assert set(changes) == {"erasure", "instances", "messages", "events", "cases"}
+    assert set(changes) == {"erasure", "instances", "messages", "events", "cases", "documents"}
 
 
 @pytest.mark.product

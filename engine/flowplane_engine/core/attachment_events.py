@@ -1,0 +1,30 @@
+"""The events of attachments, which need data format 5. `core.events` has their rules."""
+
+from __future__ import annotations
+
+from flowplane_engine.core.attachment_rows import Attachment
+from flowplane_engine.core.event_base import Event
+
+
+class AttachmentBegun(Event, tag=70):
+    """An upload has its id, its keys and its share of the quota."""
+
+    attachment: Attachment
+
+    @property
+    def key(self) -> int:
+        """The attachment's key."""
+        return self.attachment.key
+
+
+class AttachmentContinued(Event, tag=71):
+    """Its next piece. The last one completes it."""
+
+    key: int
+    content: bytes
+
+
+class AttachmentDeleted(Event, tag=72):
+    """It was deleted, has expired, or was never completed."""
+
+    key: int

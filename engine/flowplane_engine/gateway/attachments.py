@@ -1,0 +1,114 @@
+"""The calls for attachments, which the first partition answers."""
+
+from __future__ import annotations
+
+import hmac
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.core.page_rows import PagesFailed
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.gateway.own_protocol import AttachmentFound, Done, Found, Removed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from flowplane_engine.core.attachment_rows import Attachment
+    from flowplane_engine.core.state import State
+    from flowplane_engine.gateway.own_protocol import (
+        AttachmentLink,
+        AttachmentLookup,
+        AttachmentRemoval,
+        NewAttachment,
+        PieceTransfer,
+    )
+    from flowplane_engine.node.partition import Partition
+
+
+def sign_link(attachment: Attachment, expires_at: int) -> str:
+    """Return the part of a link that nobody can guess."""
+    return hmac.digest(attachment.link_secret, str(expires_at).encode(), "sha256").hex()
+
+
+def no_attachment(attachment_id: str) -> CommandRejected:
+    """Return the rejection for an unknown id."""
+    reason = f"No document has the id {attachment_id[:300]!r}: it may have expired or been deleted."
+    return CommandRejected(RejectionCode.NOT_FOUND, reason)
+
+
+def invalid_link() -> CommandRejected:
+    """Return the rejection for any link that does not work. A stranger must not learn why."""
+    return CommandRejected(RejectionCode.NOT_FOUND, "This link is not valid, has expired, or its document is deleted.")
+
+
+class AttachmentCalls:
+    """Content travels a piece at a time."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    @property
+    def handlers(self) -> dict[str, Callable[[Any], Any]]:
+        """The handlers, by the names of their calls."""
+        return {
+            "BeginAttachment": self._begin,
+            "ContinueAttachment": self._continue,
+            "FindAttachment": self._find,
+            "FollowAttachmentLink": self._follow_link,
+            "ReadAttachment": self._read,
+            "DeleteAttachments": self._delete,
+        }
+
+    async def _begin(self, request: NewAttachment) -> AttachmentFound:
+        partition = self._partition
+        return AttachmentFound(await partition.submit(partition.engine.begin_attachment, request.attachment))
+
+    async def _continue(self, request: PieceTransfer) -> Done:
+        partition = self._partition
+        await partition.submit(partition.engine.continue_attachment, request.key, request.piece_key, request.content)
+        return Done()
+
+    async def _find(self, request: AttachmentLookup) -> AttachmentFound:
+        async with self._partition.reading() as state:
+            found, now = state.attachments.find(request.id), self._partition.read_ms()
+            if found is None or found.missing_pieces or 0 < found.expires_at <= now:
+                raise no_attachment(request.id)
+            return AttachmentFound(found, now)
+
+    async def _follow_link(self, link: AttachmentLink) -> AttachmentFound:
+        """A refusal does not wait for the disk. In a cluster that appends to the log, and anybody can send this."""
+        found = self._get(link.key)
+        is_signed = found and hmac.compare_digest(sign_link(found, link.expires_at), link.signature)
+        if not (found and is_signed and self._partition.read_ms() < link.expires_at):
+            raise invalid_link()
+        await self._partition.wait_for_disk()
+        return AttachmentFound(found)
+
+    async def _read(self, request: PieceTransfer) -> Found:
+        """The caller has found the attachment on disk, and its pieces never change."""
+        found = self._get(request.key)
+        if found is None or not found.key < request.piece_key < found.next_piece_key:
+            raise CommandRejected(RejectionCode.NOT_FOUND, "The document was deleted during its download.")
+        with self._peeking() as state:
+            return Found(state.attachments.read_piece(request.piece_key))
+
+    def _get(self, key: int) -> Attachment | None:
+        with self._peeking() as state:
+            return state.attachments.get(key)
+
+    @contextmanager
+    def _peeking(self) -> Iterator[State]:
+        """Like `Partition.reading`, without its wait."""
+        self._partition.check_leading()
+        try:
+            yield self._partition.engine.state
+        except PagesFailed:
+            # The next batch meets the failure too, and has the page file rebuilt.
+            self._partition.request_commit()
+            raise
+
+    async def _delete(self, request: AttachmentRemoval) -> Removed:
+        partition, names, count = self._partition, list(request.names), 0
+        while names:
+            count += await partition.submit(partition.engine.delete_attachments, names)
+        return Removed(count, [], 0)
