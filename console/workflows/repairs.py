@@ -174,6 +174,7 @@ def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> Repair
     current = instance["definition_key"] if instance else wanted.get("definition")
     process = page.query("processes", process_id)
     versions = {it["definition_key"]: it["version"] for it in process["versions"]}
+    unfit = {current, *(it["definition_key"] for it in process["versions"] if it.get("is_deleted"))}
     if current in versions and current != process["definition_key"]:
         process = page.query("processes", process_id, version=str(versions[current]))
     names = Counter(element["name"] for element in process["elements"].values())
@@ -186,5 +187,5 @@ def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> Repair
     return RepairChoices(
         sources=[step for step in steps if reached is None or reached.get(step[0], {}).get("open_count")],
         targets=steps,
-        versions=[(key, f"Version {version}") for key, version in versions.items() if key != current],
+        versions=[(key, f"Version {version}") for key, version in versions.items() if key not in unfit],
     )

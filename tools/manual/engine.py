@@ -20,7 +20,7 @@ _MEANINGS = {
     "userTask": "waits for [a person](../build/engine-rest.md#user-tasks)",
     "scriptTask": "evaluates the FEEL in `zeebe:script`, or creates a job",
     "receiveTask": "waits for a message",
-    "callActivity": "runs the latest version of the process in `zeebe:calledElement`",
+    "callActivity": "runs [a version](../build/modelling.md#versions) of the process in `zeebe:calledElement`",
     "subProcess": "runs its content. With `triggeredByEvent`, it is an event subprocess",
     "adHocSubProcess": "runs [chosen elements](../build/modelling.md#ad-hoc-subprocesses)",
     "exclusiveGateway": "takes the first flow whose condition holds, or the default",

@@ -90,6 +90,11 @@ class Definitions:
             step = first_step + element.index, event.key, process.id, element.id, name or element.id, kind
             execute("INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (*step, _find_role(element, kind), flows))
 
+    def delete(self, key: int, now: int) -> None:
+        """Mark a definition as deleted. The history of its instances still needs it."""
+        query = "UPDATE definition_details SET deleted_at = ? WHERE key = ? AND deleted_at IS NULL"
+        self._database.execute(query, (now, key))
+
     def add_missing_details(self) -> None:
         """Complete what an earlier release has stored. That has kept no file names and no evaluated message names."""
         execute = self._database.execute

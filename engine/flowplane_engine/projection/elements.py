@@ -66,6 +66,7 @@ class Elements:
         """The functions that apply events."""
         return {
             e.ProcessDeployed: lambda event: self.definitions.add(event, self.now),
+            e.ResourceDeleted: lambda event: self.definitions.delete(event.key, self.now),
             e.InstanceStarted: self._start_instance,
             e.ElementEntered: self._enter,
             e.TokenArrived: self._add_token,

@@ -19,13 +19,19 @@ if TYPE_CHECKING:
 _MAX_PROCESSES: Final = 1000
 _MAX_VERSIONS: Final = 200
 _HOURS: Final = 24
-# SQLite takes the other columns from the row that has the maximum.
-_LATEST: Final = """
-SELECT process_id, name, max(version) AS version, key AS definition_key, deployed_at FROM definitions GROUP BY 1"""
+_IS_DELETED: Final = "EXISTS (SELECT 1 FROM definition_details WHERE key = d.key AND deleted_at IS NOT NULL)"
+# A deleted version is listed only for the sake of its instances.
+_LISTED: Final = f"(NOT {_IS_DELETED} OR EXISTS (SELECT 1 FROM instances WHERE definition = d.key))"
+_COLUMNS: Final = f"key AS definition_key, version, name, deployed_at, {_IS_DELETED} AS is_deleted"
+_LATEST: Final = f"""
+SELECT process_id, {_COLUMNS} FROM definitions d WHERE key IN (
+    SELECT first_value(key) OVER (PARTITION BY process_id ORDER BY {_IS_DELETED}, version DESC)
+    FROM definitions d WHERE {_LISTED}
+) ORDER BY process_id"""
 _VERSIONS: Final = f"""
-SELECT key AS definition_key, version, name, deployed_at,
-    (SELECT count(*) FROM instances WHERE definition = d.key AND state = 'active') AS open_count
-FROM definitions d WHERE process_id = ? ORDER BY version = ? DESC, version DESC LIMIT {_MAX_VERSIONS}"""
+SELECT {_COLUMNS}, (SELECT count(*) FROM instances WHERE definition = d.key AND state = 'active') AS open_count
+FROM definitions d WHERE process_id = ? AND {_LISTED}
+ORDER BY version = ? DESC, is_deleted, version DESC LIMIT {_MAX_VERSIONS}"""
 _INCIDENTS: Final = """
 SELECT s.{group}, count(*) FROM incidents i CROSS JOIN steps s ON s.id = i.step
 WHERE i.ended_at IS NULL AND {condition} GROUP BY 1"""

@@ -23,6 +23,7 @@ class Version(TypedDict):
     name: str
     deployed_at: datetime
     open_count: int
+    is_deleted: NotRequired[bool]
 
 
 class _ProcessFigures(Version):

@@ -22,7 +22,8 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
 
 def test_a_seal_outlasts_restarts_and_ends_only_by_its_own_number(node, prefix, tmp_path):
-    key = node.create()
+    once = [("idempotency-key", "once")]
+    key = node.create(metadata=once)
     assert [post(node, "seal", it) for it in ("", 0, "x", 10**18)] == [400] * 4
     assert back_up(node, 1) == "done"
     node.kill()
@@ -51,6 +52,7 @@ def test_a_seal_outlasts_restarts_and_ends_only_by_its_own_number(node, prefix, 
         other.options = prefix.restoring(2, 5)
         other.start()
         assert other.create() > key + 1000
+        assert other.create(metadata=once) == key
         seal(other, 1)
 
 
