@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import groupby
 
 from flowplane_engine.bpmn import elements, events
+from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
 from flowplane_engine.node import settings
 from flowplane_engine.rest.service import ROUTES
 
@@ -27,6 +28,16 @@ _MEANINGS = {
     "inclusiveGateway": "takes every flow whose condition holds, and joins the tokens that can still arrive",
     "parallelGateway": "takes all flows, and joins a token from each",
     "eventBasedGateway": "takes the flow whose event occurs first",
+}
+_WARNINGS = {
+    WarningCode.NEEDS_WORKER: "an outbound connector that the engine does not run",
+    WarningCode.NEEDS_RUNTIME: "an inbound connector that the engine does not run",
+    WarningCode.OTHER_PRODUCT: "execution settings of Camunda 7, Operaton, CIB seven, Flowable or Activiti",
+    WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",
+    WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
+    WarningCode.NOT_EXECUTABLE: "a process that is left out",
+    WarningCode.INVALID_FORM: "a form that an earlier release took, although it is not JSON",
+    WarningCode.MORE_WARNINGS: "the end of a list that is incomplete",
 }
 
 
@@ -55,6 +66,13 @@ def describe_elements() -> Iterator[str]:
         *(f"`{name}` other than `{value}`" for name, value in elements._SUPPORTED_VALUES.items()),
     ]
     yield "\n".join(f"- {text}" for text in rejected)
+    yield "## Warnings"
+    yield (
+        f"A REST deployment's response lists up to {MAX_WARNINGS} in `warnings`, if there are any. Each has "
+        "`resourceName`, `elementId`, `code` and `message`. In gRPC, the metadata `flowplane-warnings` has the first "
+        "ones as the same JSON."
+    )
+    yield table(("code", "about"), ((code(it), _WARNINGS[it]) for it in WarningCode))
 
 
 def describe_options() -> Iterator[str]:

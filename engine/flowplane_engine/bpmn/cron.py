@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import calendar
 import re
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 _FIELDS: Final = 6
@@ -12,6 +13,11 @@ _MAX_LENGTH: Final = 200
 _MAX_YEARS: Final = 40
 # The library takes a range such as 9-9 for the whole field.
 _SINGLE_VALUE_RANGE: Final = re.compile(r"\b0*(\w{1,3})-0*\1\b(?:/\d+)?")
+_WEEKDAYS: Final = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
+_LAST_WEEKDAY: Final = re.compile(rf"\b([0-7]|{'|'.join(_WEEKDAYS)})l\b")
+_FROM_END: Final = re.compile(r"lw|l-(\d\d?)")
+_EXTENDED_DAY: Final = re.compile(r"lw|l-\d|w,|,\d+w")
+_MAX_COMBINATIONS: Final = 8
 
 
 def is_cron(text: str) -> bool:
@@ -25,16 +31,58 @@ def next_occurrence(text: str, after: int) -> int:
     Raises:
         ValueError: it is no such expression, or it never matches.
     """
-    # Few nodes need the library, so the others save its memory.
-    from croniter import croniter  # type: ignore[import-untyped] # noqa: PLC0415
-
     fields = _SINGLE_VALUE_RANGE.sub(r"\1", text.lower()).split()
     # The library would choose a random value for these.
     is_random = any(part[:1] in ("r", "h") for field in fields for part in field.split(","))
     if is_random or len(text) > _MAX_LENGTH or not (len(fields) == _FIELDS or text.startswith("@")):
         raise ValueError(text)
     start = datetime.fromtimestamp(after // 1000, UTC)
+    if not is_extended(text):
+        return int(_find_next(fields, start).timestamp()) * 1000
+    days, weekdays = _split_special(fields[3]), _split_special(_LAST_WEEKDAY.sub(_respell_last, fields[5]))
+    if len(days) * len(weekdays) > _MAX_COMBINATIONS:
+        raise ValueError(text)
+    found = (_find_day([*fields[:3], day, fields[4], weekday], start) for day in days for weekday in weekdays)
+    return int(min(found).timestamp()) * 1000
+
+
+def is_extended(text: str) -> bool:
+    """Return whether an expression has days that the library lacks, and with it the releases before 1.7.0."""
+    fields = text.lower().split()
+    return len(fields) == _FIELDS and bool(_EXTENDED_DAY.search(fields[3]) or _LAST_WEEKDAY.search(fields[5]))
+
+
+def _respell_last(found: re.Match[str]) -> str:
+    return f"l{int(found[1]) % 7 if found[1].isdigit() else _WEEKDAYS.index(found[1])}"
+
+
+def _split_special(field: str) -> list[str]:
+    """The library takes no list that mixes special days with others."""
+    special = [part for part in field.split(",") if re.search("[l#]|w$", part)]
+    plain = [part for part in field.split(",") if part not in special]
+    return [*special, ",".join(plain)] if plain else special
+
+
+def _find_day(fields: list[str], start: datetime) -> datetime:
+    from_end = _FROM_END.fullmatch(fields[3])
+    if from_end is None:
+        return _find_next(fields, start)
+    for months in range(start.month - 1, 12 * _MAX_YEARS):
+        year, month = start.year + months // 12, months % 12 + 1
+        day = calendar.monthrange(year, month)[1]
+        day -= int(from_end[1]) if from_end[1] else max(calendar.weekday(year, month, day) - calendar.FRIDAY, 0)
+        if day > 0 and (midnight := datetime(year, month, day, tzinfo=UTC)).date() >= start.date():
+            found = _find_next([*fields[:3], "*", *fields[4:]], max(start, midnight - timedelta(seconds=1)))
+            if found.date() == midnight.date():
+                return found
+    raise ValueError("it never matches")
+
+
+def _find_next(fields: list[str], start: datetime) -> datetime:
+    # Few nodes need the library, so the others save its memory.
+    from croniter import croniter  # type: ignore[import-untyped] # noqa: PLC0415
+
     times = croniter(
         " ".join(fields), start, day_or=False, second_at_beginning=True, max_years_between_matches=_MAX_YEARS
     )
-    return round(times.get_next(float)) * 1000  # type: ignore[no-any-return]
+    return datetime.fromtimestamp(round(times.get_next(float)), UTC)

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.activities import read_job_task
 from flowplane_engine.bpmn.conditions import read_condition
-from flowplane_engine.bpmn.cron import is_cron, next_occurrence
+from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.bpmn.source import NOTHING
+from flowplane_engine.bpmn.times import is_recent_timer, read_cycle, respell
 from flowplane_engine.feel import Expression, due_time
 
 if TYPE_CHECKING:
@@ -39,8 +39,6 @@ _NOT_YET_SUPPORTED = {
     "eventDefinitionRef": "an event that is defined outside the process",
 }
 _TIMER_KINDS = {"timeDate": TimerKind.DATE, "timeDuration": TimerKind.DURATION, "timeCycle": TimerKind.CYCLE}
-# R3/PT10S: three times; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
-_CYCLE = re.compile(r"R(?!0+/)\d{0,18}/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
 
 def event_kind(xml: XmlElement) -> str:
@@ -190,29 +188,20 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
         source.problems.add(xml, "has a timer without a time")
     elif timer.is_constant and (problem := _check_timer(kind, text)):
         source.problems.add(xml, f"has the timer {shorten(text)!r}, {problem}")
+    elif timer.is_constant and is_recent_timer(text):
+        source.recent_feature = "Cycles with a time zone and further spellings of timers"
     return EventDefinition(EventType.TIMER, NOTHING, NOTHING, timer, kind)
 
 
 def _check_timer(kind: TimerKind, text: str) -> str:
     """Return the error in a constant timer definition, or ""."""
-    if kind is TimerKind.CYCLE and is_cron(text):
-        return _check_cron(text)
-    times = [text]
-    if kind is TimerKind.CYCLE:
-        match = _CYCLE.fullmatch(text)
-        times = [time for time in match.groups() if time] if match else []
     try:
-        moments = [due_time(time, 0) for time in times]
+        if kind is TimerKind.CYCLE:
+            read_cycle(text, 0)
+        else:
+            due_time(respell(text), 0)
     except (ValueError, OverflowError):
-        moments = []
-    # The interval comes last. A zero interval would repeat forever.
-    is_possible = bool(moments) and (kind is not TimerKind.CYCLE or moments[-1] > 0)
-    return "" if is_possible else f"which is not a {kind.value}"
-
-
-def _check_cron(text: str) -> str:
-    try:
-        next_occurrence(text, 0)
-    except ValueError:
-        return "which never matches, or is no supported cron expression (second minute hour day month weekday)"
+        if kind is TimerKind.CYCLE and is_cron(text):
+            return "which never matches, or is no supported cron expression (second minute hour day month weekday)"
+        return f"which is not a {kind.value}"
     return ""

@@ -281,6 +281,7 @@ class Process:
         start_form_id: the form that its start event without a trigger links.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.bindings`); given at deployment.
+        recent_feature: what releases before 1.7.0 cannot read in its texts, as a plural, or ""; as `warnings`.
         resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
@@ -300,6 +301,7 @@ class Process:
     warnings: list[ModelWarning] = field(default_factory=list)
     start_form_binding: Binding | None = None
     bound: dict[str, int] = field(default_factory=dict)
+    recent_feature: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
 

@@ -49,7 +49,7 @@ _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "property": ("name value", ()),
     "script": ("expression resultVariable", {"scriptTask"}),
     "subscription": ("correlationKey", {"message"}),
-    "taskDefinition": ("type retries", _JOBS),
+    "taskDefinition": ("type retries", {"userTask", *_JOBS}),
     "taskHeaders": ("", {"userTask", "executionListener", *_JOBS}),
     "taskListener": ("eventType type retries", {"taskListeners"}),
     "taskListeners": ("", {"userTask"}),
@@ -132,11 +132,11 @@ def _list_overruled(owner: XmlElement) -> Iterator[str]:
             yield "has a priority or an external form, which is ignored without zeebe:userTask"
     if kind not in ACTIVITIES and document.child(owner, "multiInstanceLoopCharacteristics") is not None:
         yield "is marked as multi-instance, which is ignored: only activities repeat"
-    if document.extension(owner, "taskDefinition") is not None:
+    if any(document.attribute(it, "type") for it in document.extensions(owner, "taskDefinition")):
         instead = {"scriptTask": "script", "businessRuleTask": "calledDecision"}.get(kind)
         has_other_work = instead is not None and document.extension(owner, instead) is not None
-        if has_other_work or (kind in THROWING and event_kind(owner) != "message"):
-            yield "has a job type, which is ignored: it creates no job"
+        if has_other_work or kind == "userTask" or (kind in THROWING and event_kind(owner) != "message"):
+            yield "has a job type, which is ignored: it creates no job of that type"
     for timer in document.children(owner, "timerEventDefinition"):
         if sum(bool(document.text(it)) for it in document.children(timer, "timeDate", "timeDuration", "timeCycle")) > 1:
             yield "has several times, and all but the first are ignored"

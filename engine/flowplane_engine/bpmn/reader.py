@@ -92,6 +92,7 @@ def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key
 def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
     draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
     check_process(source.warnings, node)
+    draft.process.recent_feature = source.recent_feature
     draft.process.warnings = source.warnings.take()
     return draft
 

@@ -16,6 +16,7 @@ NOTHING = Expression("")
 NULL = Expression("=null")
 # The memory that an expression takes grows faster than its length.
 MAX_EXPRESSION_LENGTH = 20_000
+RECENT_FEEL = "The newer functions and names in these expressions"
 
 
 class Source:
@@ -29,6 +30,7 @@ class Source:
         self.problems = Problems(hint if product else "")
         # Those of the process that is being read.
         self.warnings = Warnings()
+        self.recent_feature = ""
         self.processes = list(document.children(root, "process"))
         # Messages, signals, errors and similar definitions are siblings of the processes that use them.
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
@@ -51,6 +53,8 @@ class Source:
         expression = Expression(text if is_constant else text.strip())
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot be read: {expression.error}")
+        elif expression.is_recent:
+            self.recent_feature = RECENT_FEEL
         return expression
 
     def read_expression(self, owner: XmlElement, purpose: str, text: str) -> Expression:

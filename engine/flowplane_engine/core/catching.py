@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
-from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventType
+from flowplane_engine.bpmn.times import next_due
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     ConditionSubscribed,
@@ -22,7 +22,7 @@ from flowplane_engine.core.events import (
     TimerStarted,
     WaitEnded,
 )
-from flowplane_engine.core.formats import CONTROLS_FORMAT, DECISIONS_FORMAT, require_format
+from flowplane_engine.core.formats import CONTROLS_FORMAT, require_format
 from flowplane_engine.core.instances import (
     ConditionSubscription,
     MessageSubscription,
@@ -41,7 +41,7 @@ from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
 from flowplane_engine.core.room import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
-from flowplane_engine.core.timers import first_schedule, next_due
+from flowplane_engine.core.timers import check_interval, first_schedule, format_of_interval
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import as_text
 
@@ -88,6 +88,7 @@ class EventCatcher:
         match event.type:
             case EventType.TIMER:
                 schedule = first_schedule(element, context, self._state.now)
+                check_interval(self._tokens, element, schedule.interval)
                 return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
             case EventType.MESSAGE:
                 name: str = event.name.evaluate(context, "string")
@@ -113,9 +114,9 @@ class EventCatcher:
                 self._tokens.written_bytes += len(opened.name)
             elif isinstance(opened, ConditionSubscription):
                 self._tokens.changes.unchecked[key] = opened
-            elif isinstance(opened, Timer) and self._state.format < DECISIONS_FORMAT and is_cron(opened.interval):
+            elif isinstance(opened, Timer) and self._state.format < (needed := format_of_interval(opened.interval)):
                 # The cycle came from an expression, so the deployment could not know.
-                self._tokens.emit(FormatRaised(DECISIONS_FORMAT))
+                self._tokens.emit(FormatRaised(needed))
             elif opened.due <= self._state.now + PAUSE_MS:
                 # A timer without a real wait, such as for a date in the past, is no outside cause.
                 self._tokens.chains.put_off(owner, opened.due)

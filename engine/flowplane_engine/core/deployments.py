@@ -68,9 +68,10 @@ class Deployments:
         read: list[tuple[str, Model]] = []
         # Programs deploy at every start, and checking a large table takes a while.
         checked = {file.xml: [file] for file in self._state.resources.latest_files.values()}
+        forms = [form.content for form in self._state.resources.forms.values()]
         for name, content in resources:
             try:
-                read += [(name, model) for model in checked.get(content) or read_models(name, content)]
+                read += [(name, model) for model in checked.get(content) or read_models(name, content, forms)]
             except ModelError as error:
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
         changed = self._find_changed(read)
@@ -78,6 +79,9 @@ class Deployments:
         waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
         if any(isinstance(it, Process) and has_bound_calls(it) for _, it in changed):
             require_format(self._tokens, CONTROLS_FORMAT, max_format, "Bindings of processes and decisions")
+        for _, model in changed:
+            if not isinstance(model, Form) and model.recent_feature:
+                require_format(self._tokens, CONTROLS_FORMAT, max_format, model.recent_feature)
         require_format(self._tokens, max((_format_of(model) for _, model in changed), default=1), max_format)
         for name, model in changed:
             if isinstance(model, Process):

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.reader import ModelError, parse_new_file, read_processes
+from flowplane_engine.bpmn.warnings import ModelWarning, WarningCode
 from flowplane_engine.dmn.reader import read_file
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Container, Sequence
 
     from flowplane_engine.bpmn.graph import Process
-    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.dmn.model import DecisionFile
 
 
@@ -27,24 +27,34 @@ class Form:
     warnings: Sequence[ModelWarning] = field(default=(), kw_only=True)
 
 
-def read_models(name: str, content: bytes) -> Sequence[Process | DecisionFile | Form]:
-    """Return what a new file holds. A form is known by its name. Raises `ModelError`."""
+def read_models(
+    name: str, content: bytes, deployed_forms: Container[bytes] = ()
+) -> Sequence[Process | DecisionFile | Form]:
+    """Return what a new file holds. A form is known by its name. Raises `ModelError`.
+
+    Earlier releases took forms that are not quite JSON, and programs deploy theirs again at every start.
+    """
     if name.strip().lower().endswith(".form"):
-        return [_read_form(content)]
+        return [_read_form(content, content in deployed_forms)]
     root = parse_new_file(content)
     return [read_file(root, content)] if document.has_decisions(root) else read_processes(root, content)
 
 
-def _read_form(content: bytes) -> Form:
+def _read_form(content: bytes, is_deployed: bool) -> Form:
+    constants: list[str] = []
     try:
-        form = json.loads(content)
+        form = json.loads(content, parse_constant=constants.append)
     except (ValueError, RecursionError) as error:
         where = f" (line {error.lineno})" if isinstance(error, json.JSONDecodeError) else ""
         raise ModelError([f"The form is not valid JSON in UTF-8{where}."]) from None
     form_id = form.get("id") if isinstance(form, dict) else None
     if not isinstance(form_id, str) or not form_id.strip() or not form_id.isprintable():
         raise ModelError(["The form has no id."])
-    return Form(form_id.strip(), content)
+    problems = [f"The form has {it}, which is not valid JSON: write a number, a text or null." for it in constants[:1]]
+    if problems and not is_deployed:
+        raise ModelError(problems)
+    warnings = [ModelWarning("", WarningCode.INVALID_FORM, it) for it in problems]
+    return Form(form_id.strip(), content, warnings=warnings)
 
 
 def read_form_tag(content: bytes) -> str:

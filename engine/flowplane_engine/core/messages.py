@@ -210,12 +210,19 @@ class MessageBroker:
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
             names = latest.start_messages if (latest := self._state.latest.get(process_id)) else {}
-            oldest = [it for name in names for it in islice(self._buffered(process_id, (name, correlation_key)), 1)]
+            oldest = [it for name in names if (it := self._find_next_start(process_id, (name, correlation_key)))]
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
 
-    def _buffered(self, process_id: str, topic: Topic, *, needs_all: bool = False) -> Iterator[Message]:
-        self._state.pages.load_messages(process_id, topic, needs_all=needs_all)
+    def _find_next_start(self, process_id: str, topic: Topic) -> Message | None:
+        """Return the oldest message that was published while the process had a start event for it."""
+        first, after = next(self._buffered(process_id, topic), None), self._state.starts_after[process_id][topic[0]]
+        if first is None or first.key > after:
+            return first
+        return next((it for it in self._buffered(process_id, topic, after=after) if it.key > after), None)
+
+    def _buffered(self, process_id: str, topic: Topic, *, needs_all: bool = False, after: int = 0) -> Iterator[Message]:
+        self._state.pages.load_messages(process_id, topic, needs_all=needs_all, after=after)
         return (it for it in self._state.messages.list_new_for(process_id, topic) if it.expires_at > self._state.now)
 
     def _buffered_for(self, subscription: MessageSubscription | Subscribe) -> Iterable[Message]:

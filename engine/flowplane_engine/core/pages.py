@@ -197,13 +197,16 @@ class Pages:
         if self.count("remote"):
             self.load_named("remote", *topic)
 
-    def load_messages(self, process_id: str, topic: Topic, *, needs_all: bool) -> None:
-        """Load the first few messages that a process has not got, or all."""
+    def load_messages(self, process_id: str, topic: Topic, *, needs_all: bool, after: int = 0) -> None:
+        """Load the first few messages after a key that a process has not got, or all."""
         if topic[:1] not in self.count("messages"):
             return
-        state, cursor = self._state, self._cursors.get(topic, {}).get(process_id, 0)
+        # The process's other readers must not skip what this one does.
+        reader = f"{process_id}/{after}" if after else process_id
+        state, cursor = self._state, max(self._cursors.get(topic, {}).get(reader, 0), after)
         in_memory = (it.key for it in state.messages.list_new_for(process_id, topic) if it.expires_at > state.now)
-        before, last_byte = _find_last_of_few(in_memory), self.loaded_bytes + MAX_LOADED_BYTES
+        before = _find_last_of_few(key for key in in_memory if key > after)
+        last_byte = self.loaded_bytes + MAX_LOADED_BYTES
         read = loaded = 0
         for _, key, _ in self.list_entries("messages", *topic, after=cursor):
             if not needs_all and (key > before or loaded >= _PORTION or self.loaded_bytes > last_byte):
@@ -215,7 +218,7 @@ class Pages:
         if read > FEW_ENTRIES:
             if len(self._cursors) > _MAX_CURSORS:
                 self._cursors.clear()
-            self._cursors.setdefault(topic, {})[process_id] = cursor
+            self._cursors.setdefault(topic, {})[reader] = cursor
 
     def load_receivers(self, signal: str, after: int, limit: int) -> float:
         """Load a signal's next subscriptions. Return the key up to which all are in memory."""

@@ -56,6 +56,7 @@ def list_memory(state: State) -> rows.Tables:
         deleted=state.catalogue.deleted,
         attachments=rows.pack(state.attachments.rows.values()),
         pieces=rows.pack(state.attachments.pieces.values()),
+        starts_after=dict(sorted(state.starts_after.items())),
     )
 
 
@@ -110,6 +111,8 @@ def _load_definitions(tables: rows.Tables) -> State:
     for key in sorted(latest.values()):
         state.make_latest(state.processes[key])
     state.latest = {process_id: state.latest[process_id] for process_id in latest}
+    # An earlier release's snapshot does not tell, and no message that waits for its instance may be lost.
+    state.starts_after = {it: dict.fromkeys(names, 0) for it, names in state.starts_after.items()} | tables.starts_after
     return state
 
 

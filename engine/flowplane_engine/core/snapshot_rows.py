@@ -200,6 +200,7 @@ class Tables(_Row):
     deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
     attachments: list[memoryview] = []
     pieces: list[memoryview] = []
+    starts_after: dict[str, dict[str, int]] = {}
 
 
 _encoder = msgspec.msgpack.Encoder()

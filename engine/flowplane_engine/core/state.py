@@ -95,6 +95,8 @@ class State(WaitTables):
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
+        # Process id -> message name -> the last key before such messages began to start it. Older ones never do.
+        self.starts_after: dict[str, dict[str, int]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
         self.locked_keys: dict[tuple[str, str], int] = {}
         self.appliers = self._find_appliers()
@@ -213,6 +215,8 @@ class State(WaitTables):
             self._stop_starting(self.latest.pop(process_id))
             if previous := self.catalogue.find_latest(ResourceKind.PROCESS, process_id):
                 self.make_latest(self.processes[previous])
+            else:
+                self.starts_after.pop(process_id, None)
         self.instances.pop(key, None)
         if not event.is_in_use:
             self.processes.remove(key)
@@ -227,6 +231,9 @@ class State(WaitTables):
         """Let a version take the place of the latest one."""
         if (previous := self.latest.get(process.id)) is not None:
             self._stop_starting(previous)
+        earlier = self.starts_after.pop(process.id, {})
+        if process.start_messages:
+            self.starts_after[process.id] = {it: earlier.get(it, self.last_key) for it in process.start_messages}
         self.latest[process.id] = process
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)

@@ -1,1 +1,1 @@
-"""DMN: reads decision tables and literal expressions, and evaluates them. No I/O, no clock."""
+"""DMN: reads decisions and knowledge models, and evaluates them. No I/O, no clock."""

@@ -21,8 +21,15 @@ DECIMAL128 = decimal.Context(
 )
 _MAX_INTEGER = 10**34
 
+
+class PaddedNumber(Decimal):
+    """A number that ends in zeros after its point, such as 5.00. Only `string()` writes them."""
+
+    __slots__ = ()
+
+
 Number = int | Decimal
-NUMBER_TYPES = frozenset((int, Decimal))
+NUMBER_TYPES = frozenset((int, Decimal, PaddedNumber))
 """Exact types: Python's bool is an int, but not a number here."""
 
 Operation = Callable[[Any, Any], Any]
@@ -43,13 +50,26 @@ def simplify(number: Decimal) -> Number:
     return number
 
 
+def keep_scale(number: Decimal) -> Number:
+    """Like `simplify`, but remember the zeros at the end of a fraction."""
+    _, digits, exponent = number.as_tuple()
+    if isinstance(exponent, int) and exponent < 0 and not digits[-1]:
+        return PaddedNumber(number or number.copy_abs())
+    return simplify(number)
+
+
+def drop_scale(value: Any) -> Any:
+    """Return a `PaddedNumber` without its zeros, and any other value as it is."""
+    return simplify(value.normalize(DECIMAL128)) if type(value) is PaddedNumber else value
+
+
 def read_number(text: str) -> Number:
     """Read a number, rounded to 34 digits.
 
     Raises:
         ArithmeticError: It is too large, or no number.
     """
-    return simplify(DECIMAL128.create_decimal(text))
+    return keep_scale(DECIMAL128.create_decimal(text))
 
 
 def _define(
@@ -68,7 +88,7 @@ def _define(
             result = whole(left, right)
             return result if -_MAX_INTEGER < result < _MAX_INTEGER else exact(left, right)
         if left_type in NUMBER_TYPES and right_type in NUMBER_TYPES:
-            return simplify(exact(left, right))
+            return keep_scale(exact(left, right))
         return other(left, right)
 
     return calculate

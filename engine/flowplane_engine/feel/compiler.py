@@ -18,11 +18,11 @@ from flowplane_engine.feel.operators import (
     refuse,
     refuse_condition,
 )
-from flowplane_engine.feel.properties import read_property
+from flowplane_engine.feel.properties import WITHOUT_PROPERTIES, read_property
 from flowplane_engine.feel.text import check_size
 from flowplane_engine.feel.tokens import shorten
 from flowplane_engine.feel.type_tests import compile_type
-from flowplane_engine.feel.values import Function, Range, UnaryTest, make_range
+from flowplane_engine.feel.values import Function, Range, UnaryTest, make_range, type_name
 
 # Their results may contain the same large value many times.
 _MAKES_DATA = (syntax.ListLiteral, syntax.ContextLiteral, syntax.Loop, syntax.Call)
@@ -35,7 +35,9 @@ class Compiler:
     """Compiles one expression."""
 
     def __init__(self, text: str, scope_names: set[str] | None = None) -> None:
-        """With `scope_names`, the expression is evaluated in a `Scope` that has these, instead of in a `Context`."""
+        """With `scope_names`, the expression may be evaluated in a `Scope`, and may call these variables."""
+        self.is_recent = False
+        self._given = scope_names
         self._text = text.strip()
         self._height = 0
         # The names that scopes define, from outside to inside.
@@ -145,7 +147,7 @@ class Compiler:
         make = Range if node.is_bare else make_range  # a loop may go backwards
 
         def evaluate(frame: Frame) -> Any:
-            ends = low(frame), high(frame)
+            ends = arithmetic.drop_scale(low(frame)), arithmetic.drop_scale(high(frame))
             try:
                 return make(*ends, low_included=low_included, high_included=high_included)
             except ValueError as error:
@@ -207,11 +209,10 @@ class Compiler:
             value = subject(frame)
             if type(value) is dict:
                 return value[name] if name in value else frame.context.null(f"there is no {name!r}{location}")
+            if type(value) in WITHOUT_PROPERTIES:
+                return frame.context.null(f"a {type_name(value)} has no {name!r}{location}")
             try:
-                if type(value) is not list:
-                    return read_property(value, name)
-                frame.context.spend(len(value), 10 * len(value))
-                return [item.get(name) if type(item) is dict else read_property(item, name) for item in value]
+                return read_property(value, name, frame.context)
             except LookupError:
                 return refuse(frame, f".{name}", (value,), location)
 
@@ -266,9 +267,12 @@ class Compiler:
                 if not is_own:
                     raise self._error(str(error)) from None
         if builtin and not is_own:
+            fitting = (it for it in FUNCTIONS[name] if it.accepts(len(arguments), node.names))
+            self.is_recent |= next((it.is_recent for it in fitting), False)
             return builtin
         own = _compile_own_call(self.compile(node.function), arguments, node.names, self._location(node))
         if not builtin:
+            self.is_recent |= bool(name) and all(it is self._given for it in self._defined if name in it)
             return own
         # In {count: count(items)}, the name of the entry is not a function.
         return lambda frame: own(frame) if type(_look_up(frame, name)) is Function else builtin(frame)

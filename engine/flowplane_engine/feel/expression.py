@@ -14,13 +14,14 @@ from flowplane_engine.feel.values import type_name
 
 
 @functools.lru_cache(maxsize=1000)
-def compile_text(text: str) -> Evaluate:
-    """Compile FEEL; versions of a process share most of their expressions.
+def compile_text(text: str, functions: frozenset[str] = frozenset()) -> tuple[Evaluate, bool]:
+    """Compile FEEL, and tell whether it is recent. Versions of a process share most of their expressions.
 
     Raises:
         FeelSyntaxError: It cannot be read.
     """
-    return Compiler(text).compile_whole(Parser(text).parse())
+    parser, compiler = Parser(text), Compiler(text, set(functions))
+    return compiler.compile_whole(parser.parse()), parser.is_recent or compiler.is_recent
 
 
 class Expression:
@@ -29,13 +30,16 @@ class Expression:
     Attributes:
         text: The text as the model has it.
         is_constant: Whether the text itself is the value.
+        is_recent: Whether releases before 1.7.0 cannot compile it.
         error: Why the expression cannot be compiled, or "". A model from the log must not fail for it, so only the
             reader of new models refuses one.
     """
 
-    __slots__ = ("_run", "error", "is_constant", "text")
+    __slots__ = ("_run", "error", "is_constant", "is_recent", "text")
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
+        """`functions` names the variables that it may call."""
+        self.is_recent = False
         self.text = text
         self.error = ""
         self._run: Evaluate = self._return_text
@@ -43,7 +47,7 @@ class Expression:
         self.is_constant = not formula.startswith("=")
         if not self.is_constant:
             try:
-                self._run = compile_text(formula[1:])
+                self._run, self.is_recent = compile_text(formula[1:], functions)
             except FeelSyntaxError as error:
                 self.error = str(error)
             except RecursionError:

@@ -53,6 +53,10 @@ class Parser:
             raise FeelSyntaxError(f"{shorten(text)!r}: an expression can have at most {MAX_LENGTH:,} characters")
         self.text = text
         self._tokens = read_tokens(text)
+        # Releases before 1.7.0 take a "$" in a name only between backticks.
+        self.is_recent = "$" in text and any(
+            it.kind == tokens.NAME and "$" in it.text and text[it.start] != "`" for it in self._tokens
+        )
         self._position = 0
         self._nesting = 0
         self.token = self._tokens[0]

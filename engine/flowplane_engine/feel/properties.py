@@ -6,8 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from flowplane_engine.feel import arithmetic
+from flowplane_engine.feel.context import Context
 from flowplane_engine.feel.days import DAY, HOUR, MINUTE, SECOND, date_of, weekday_of
-from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration, offset_of
+from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
 from flowplane_engine.feel.values import Range
 
 _Read = Callable[[Any], Any]
@@ -27,7 +28,7 @@ def _part_of(unit: int, whole: int = 0) -> _Read:
 def _read_offset(value: Any) -> TimeDuration | None:
     if value.zone is None:
         return None
-    return TimeDuration(offset_of(value.zone, getattr(value, "day", 0), value.nanosecond) * SECOND)
+    return TimeDuration(value.offset * SECOND)
 
 
 _DATE_PARTS: dict[str, _Read] = {
@@ -61,12 +62,16 @@ _PARTS: dict[type, dict[str, _Read]] = {
         "end included": lambda value: value.high_included,
     },
 }
+WITHOUT_PROPERTIES = arithmetic.NUMBER_TYPES | {str, bool}
 
 
-def read_property(value: Any, name: str) -> Any:
-    """Read a part of a value that is not a context; null has none, and so gives null.
+def read_property(value: Any, name: str, context: Context) -> Any:
+    """Read a part of a value, or of each item of a list. What has no parts at all gives null.
 
     Raises:
-        LookupError: The value has none of this name.
+        LookupError: A date, time, duration or range has none of this name.
     """
-    return None if value is None else _PARTS[type(value)][name](value)
+    if type(value) is list:
+        context.spend(len(value), 10 * len(value))
+        return [item.get(name) if type(item) is dict else read_property(item, name, context) for item in value]
+    return None if value is None or type(value) in WITHOUT_PROPERTIES else _PARTS[type(value)][name](value)

@@ -49,6 +49,10 @@ class Temporal:
     def __ge__(self, other: Temporal) -> bool:
         return self.position >= self._position_of(other)
 
+    def write_iso(self) -> str:
+        """Return the text for JSON, which other programs read."""
+        return str(self)
+
     def __repr__(self) -> str:
         return f'@"{self}"'
 
@@ -75,6 +79,11 @@ class Time(Temporal):
         super().__init__(_to_ms(nanosecond) - offset_of(zone, 0, nanosecond) * SECOND, zone)
         self.nanosecond = nanosecond
 
+    @property
+    def offset(self) -> int:
+        """The seconds that it is ahead of UTC."""
+        return offset_of(self.zone, 0, self.nanosecond)
+
     def __str__(self) -> str:
         return _write_time(self.nanosecond) + _write_zone(self.zone)
 
@@ -94,7 +103,22 @@ class DateTime(Temporal):
         """Return the date and time in a zone at this many nanoseconds after 1970 began in UTC."""
         offset = offset_at(zone, position // DAY, position % DAY, is_utc=True) if isinstance(zone, str) else zone or 0
         local = position + offset * SECOND
-        return cls(local // DAY, local % DAY, zone)
+        moment = cls(local // DAY, local % DAY, zone)
+        # When summer time ends, an hour of local times occurs twice.
+        moment.position = _to_ms(position)
+        return moment
+
+    @property
+    def offset(self) -> int:
+        """The seconds that it is ahead of UTC."""
+        return (self.day * DAY + _to_ms(self.nanosecond) - self.position) // SECOND
+
+    def write_iso(self) -> str:
+        """Put the name of a zone after its offset, as RFC 9557 does."""
+        if not isinstance(self.zone, str):
+            return str(self)
+        local = DateTime.from_utc(self.position + self.nanosecond % MILLISECOND, self.zone)
+        return f"{DateTime(local.day, local.nanosecond, local.offset)}[{self.zone}]"
 
     def __str__(self) -> str:
         return f"{_write_date(self.day)}T{_write_time(self.nanosecond)}{_write_zone(self.zone)}"
@@ -117,7 +141,13 @@ class TimeDuration(Temporal):
     __slots__ = ()
 
     def __str__(self) -> str:
-        days, rest = divmod(abs(self.position), DAY)
+        return self._write(*divmod(abs(self.position), DAY))
+
+    def write_iso(self) -> str:
+        """Write days as hours, as Java does."""
+        return self._write(0, abs(self.position))
+
+    def _write(self, days: int, rest: int) -> str:
         hours, rest = divmod(rest, HOUR)
         minutes, rest = divmod(rest, MINUTE)
         seconds = _write_seconds(rest).removeprefix("0") if rest else ""

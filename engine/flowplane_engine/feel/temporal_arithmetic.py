@@ -40,7 +40,7 @@ def subtract(left: Any, right: Any) -> Temporal:
 
 def scale(duration: Any, number: Any, operation: Callable[[Any, Any], Any]) -> Temporal:
     """Multiply or divide a duration by a number, truncating to its smallest unit."""
-    if not isinstance(duration, _DURATIONS) or type(number) not in (int, Decimal):
+    if not isinstance(duration, _DURATIONS) or not (type(number) is int or isinstance(number, Decimal)):
         raise TypeError("only durations can be multiplied and divided, and only by numbers")
     return type(duration)(int(operation(duration.position, number)))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from flowplane_engine.feel.days import DAY, HOUR, MINUTE, SECOND, day_of
+from flowplane_engine.feel.days import DAY, HOUR, MILLISECOND, MINUTE, SECOND, day_of
 from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration, Zone
 
 _MAX_OFFSET = 18 * 3600
@@ -74,7 +74,9 @@ def _make_moment(match: re.Match[str]) -> DateTime:
     day = _read_day(match)
     nanosecond, zone = _read_time(match)
     moment = DateTime(day + nanosecond // DAY, nanosecond % DAY, zone)
-    return DateTime.from_utc(moment.position, match["zone_name"]) if match["zone_name"] else moment
+    if not match["zone_name"]:
+        return moment
+    return DateTime.from_utc(moment.position + nanosecond % MILLISECOND, match["zone_name"])
 
 
 def _read_day(match: re.Match[str]) -> int:

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from flowplane_engine.feel.arithmetic import Number, simplify
+from flowplane_engine.feel.arithmetic import Number, PaddedNumber, drop_scale, simplify
 from flowplane_engine.feel.context import Context
 from flowplane_engine.feel.errors import EvaluationError
 from flowplane_engine.feel.temporal import Temporal
@@ -16,7 +16,7 @@ from flowplane_engine.feel.values import Function, Range, UnaryTest
 
 
 def as_text(value: Any) -> str:
-    """Write a value as `string(value)` does."""
+    """Write a value for a header, a key or a message."""
     return write_text(value, Context({}, 0))
 
 
@@ -29,7 +29,7 @@ def write_text(value: Any, context: Context, *, is_inner: bool = False) -> str:
         case None | bool():
             text = json.dumps(value)
         case Decimal():
-            text = format(value, "f")
+            text = format(Decimal(drop_scale(value)), "f")
         case list():
             text = f"[{', '.join([write_text(item, context, is_inner=True) for item in value])}]"
         case dict():
@@ -52,6 +52,24 @@ def write_text(value: Any, context: Context, *, is_inner: bool = False) -> str:
 def _write_entry(key: str, value: Any, context: Context) -> str:
     name = key if key.isidentifier() else json.dumps(key, ensure_ascii=False)
     return f"{name}: {write_text(value, context, is_inner=True)}"
+
+
+def write_for_people(value: Any, context: Context, *, is_inner: bool = False) -> str:
+    """Format a value as `string()` does in Camunda 8: with a number's scale, and without escapes."""
+    match value:
+        case str() if is_inner:
+            text = f'"{value}"'
+        case PaddedNumber():
+            text = format(value, "f")
+        case list():
+            text = f"[{', '.join([write_for_people(item, context, is_inner=True) for item in value])}]"
+        case dict():
+            entries = [f"{key}:{write_for_people(item, context, is_inner=True)}" for key, item in value.items()]
+            text = f"{{{', '.join(entries)}}}"
+        case _:
+            return write_text(value, context)
+    context.spend(0, len(text))
+    return text
 
 
 _ITEM_SIZE = 10
@@ -84,11 +102,17 @@ def _read_decimal(text: str) -> Number:
     return simplify(number) if number.adjusted() >= -_MAX_EXPONENT else 0
 
 
+def _to_json_type(value: Any) -> Any:
+    if type(value) is PaddedNumber:
+        return drop_scale(value)
+    return value.write_iso() if isinstance(value, Temporal) else as_text(value)
+
+
 _MAX_EXPONENT = 6144
 # Far below Python's own limit, so that what was written once can be read from anywhere in the program.
 MAX_LEVELS = 300
 _decode = msgspec.json.Decoder(float_hook=_read_decimal).decode
-_encode = msgspec.json.Encoder(decimal_format="number", enc_hook=as_text).encode
+_encode = msgspec.json.Encoder(decimal_format="number", enc_hook=_to_json_type).encode
 
 
 def decode_json(data: bytes) -> Any:

@@ -15,14 +15,14 @@ KEYWORDS = (
 NAME, KEYWORD, NUMBER, STRING, SIGN, END = "name", "keyword", "number", "string", "sign", "end"
 
 # Names may hold symbols and emojis besides letters, and several words: `Monthly Salary` is one name.
-_SYMBOLS = "\u2190-\u2bff\U0001f000-\U0001faff"
+_SYMBOLS = "$\u2190-\u2bff\U0001f000-\U0001faff"
 _INVISIBLE = "\u200b\u2060\ufeff"  # copied text often holds some
 _NO_KEYWORD = rf"(?!(?:{'|'.join(KEYWORDS)}|instance\s+of)\b)"
 _TOKEN_PATTERN = re.compile(
     rf"""
       (?P<name>
           (?:date\s+and\s+time | years\s+and\s+months\s+duration | get\s+or\s+else)(?=\s*\()
-        | {_NO_KEYWORD}(?:[^\W\d]|[{_SYMBOLS}])[\w{_SYMBOLS}]*(?:\s+{_NO_KEYWORD}[\w{_SYMBOLS}]+)*
+        | (?!\$\{{){_NO_KEYWORD}(?:[^\W\d]|[{_SYMBOLS}])[\w{_SYMBOLS}]*(?:\s+{_NO_KEYWORD}[\w{_SYMBOLS}]+)*
         | \?
       )
     | (?P<quoted>`[^`]+`)

@@ -51,9 +51,12 @@ class UnaryTests:
     The text is compiled at its first use, because most cells of most versions are never reached.
     """
 
-    __slots__ = ("_error", "_is_negated", "_tests", "text")
+    __slots__ = ("_error", "_functions", "_is_negated", "_tests", "is_recent", "text")
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
+        """`functions` is as for an `Expression`, and so is `is_recent` once the text is compiled."""
+        self._functions = functions
+        self.is_recent = False
         self.text = text.strip()
         self._error = "" if self.text in ("", "-") else None
         self._tests: list[_Test] = []
@@ -86,7 +89,9 @@ class UnaryTests:
             parser.advance()
         for _ in parser.separated(")" if self._is_negated else ""):
             node = parser.parse_test()
-            evaluate = Compiler(self.text, {_INPUT}).compile_whole(node)
+            compiler = Compiler(self.text, {_INPUT, *self._functions})
+            evaluate = compiler.compile_whole(node)
+            self.is_recent |= parser.is_recent or compiler.is_recent
             self._tests.append(_Test(evaluate, isinstance(node, syntax.Literal), _is_condition(node)))
 
     def matches(self, value: Any, context: Context) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, Final
 
+from flowplane_engine.feel.arithmetic import PaddedNumber
 from flowplane_engine.feel.context import Context, Evaluate, Frame, Scope
 from flowplane_engine.feel.errors import EvaluationError
 from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
@@ -133,6 +134,7 @@ class Function:
 ORDERED_TYPES: Final[dict[type, str]] = {
     int: "number",
     Decimal: "number",
+    PaddedNumber: "number",
     str: "string",
     Date: "date",
     Time: "time",

@@ -54,6 +54,16 @@ def create_everywhere(cluster, name):
     return keys
 
 
+def test_every_node_passes_on_a_deployments_warnings(cluster):
+    file = process(start(), service_task("tell", "io.camunda:slack:1"), process_id="warned")
+    for node_id in range(3):
+        with Rest(cluster.nodes[node_id].port) as rest:
+            files = [("resources", ("a.bpmn", file))]
+            cluster.wait_until(
+                lambda files=files, rest=rest: "NEEDS_WORKER" in rest.http.post("deployments", files=files).text
+            )
+
+
 def test_every_node_describes_the_whole_cluster(cluster):
     def describes_leaders(node_id):
         leaders = cluster.wait_until_healthy()

@@ -216,3 +216,18 @@ def test_a_version_without_instances_in_memory_is_not_kept_compiled(stores):
     scenario.complete("work")
     assert key in scenario.results
     assert scenario.engine.create_instance("process", version=1).element.process.xml == model
+
+
+def test_messages_from_before_a_start_event_start_nothing(stores):
+    scenario = Twins(stores, None)
+    for _ in range(80):
+        scenario.publish("paid", "a", {"number": 0}, ttl=60)
+    scenario.do(scenario.engine.deploy, [("model.bpmn", MODELS[2])])
+    for number in (1, 2, 3):
+        scenario.publish("paid", "a", {"number": number}, ttl=60)
+    scenario.do(scenario.engine.deploy, [("model.bpmn", MODELS[2] + b" ")])
+    scenario.check()
+    scenario.restore_from_snapshot()
+
+    assert [scenario.complete("work")["number"] for _ in range(3)] == [1, 2, 3]
+    assert scenario.jobs() == []

@@ -230,3 +230,40 @@ def test_a_cron_expression_that_gives_no_time_is_refused_or_an_incident(cron):
     scenario.start({"when": cron})
 
     assert "needs a cycle" in scenario.problems()[0]
+
+
+@pytest.mark.parametrize(
+    ("cycle", "times"),
+    [
+        ("R/2027-03-27T10:00:00+01:00[Europe/Berlin]/P1D", ["03-27 09:00", "03-28 08:00", "03-29 08:00"]),
+        ("R/2027-03-27T02:30:00@Europe/Berlin/P1D", ["03-27 01:30", "03-28 01:30", "03-29 00:30"]),
+        ("R/2027-10-31T02:30:00+02:00[Europe/Berlin]/PT1H", ["10-31 00:30", "10-31 01:30", "10-31 02:30"]),
+        ("R3/2027-01-31T10:00:00+01:00[Europe/Berlin]/P1M", ["01-31 09:00", "02-28 09:00", "03-31 08:00"]),
+        ("R/2001-07-01T10:00:00+02:00[Europe/Paris]/P1D", ["01-15 08:00", "01-15 09:00", "01-16 09:00"]),
+        ("R/PT30s", ["01-15 08:00:30", "01-15 08:01"]),
+        ("R-1/2027-02-01t10:00+0100/PT0,5H", ["02-01 09:00", "02-01 09:30"]),
+        ("0 0 9 ? * 5L", ["01-29 09:00", "02-26 09:00"]),
+        ("0 0 9 ? * SUNL,MON#1", ["01-31 09:00", "02-01 09:00"]),
+        ("0 0 0,9 LW * *", ["01-29 00:00", "01-29 09:00", "02-26 00:00"]),
+        ("0 0 9 1,L-3 2 ?", ["02-01 09:00", "02-25 09:00"]),
+    ],
+)
+def test_zones_and_further_spellings_keep_their_times_across_snapshots(cycle, times):
+    scenario = Scenario(process(start("start", timer(cycle=cycle)), service_task("report")))
+
+    for time in times:
+        scenario.restore_from_snapshot()
+        due = datetime.fromisoformat(f"2027-{time}Z").timestamp()
+        assert scenario.engine.next_due() == due * 1000
+        scenario.wait(due - scenario.engine.state.now / 1000)
+    assert (len(scenario.jobs()), scenario.engine.state.format) == (len(times), 5)
+
+
+def test_a_computed_cycle_with_a_zone_waits_for_the_upgrade_of_all_nodes():
+    scenario = Scenario(reminder("=when"))
+    scenario.engine.take_over(room := Room(find_common_format=lambda: 4))
+    scenario.start({"when": "R/2030-01-01T10:00:00+01:00[Europe/Berlin]/P1D"})
+    assert "needs release 1.7.0" in scenario.problems()[0]
+    room.find_common_format = lambda: 5
+    scenario.resolve()
+    assert (scenario.problems(), scenario.engine.state.format) == ([], 5)

@@ -42,3 +42,18 @@ def decision_task(element_id, decision_id, result="result", **options):
 
 
 DISCOUNT = decisions(decision("discount", table(["total"], ["percent"], ["< 100", "0"], [">= 100", "10"])))
+
+
+def needs(name):
+    return f'<knowledgeRequirement><requiredKnowledge href="#id-{name}"/></knowledgeRequirement>'
+
+
+def knowledge_model(name, logic, requirements=""):
+    """Return one with the parameter n."""
+    function = tag("encapsulatedLogic", '<formalParameter name="n"/>' + logic)
+    return tag("businessKnowledgeModel", requirements + function, id=f"id-{name}", name=name)
+
+
+def entries(*result, **named):
+    parts = [*(tag("variable", name=name) + logic for name, logic in named.items()), *result]
+    return tag("context", "".join(tag("contextEntry", it) for it in parts))

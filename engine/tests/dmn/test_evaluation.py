@@ -6,7 +6,8 @@ from flowplane_engine.core.files import read_models
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context
 from flowplane_engine.stalls.incident_advice import advise
-from tests.dmn.build import DISCOUNT, cell, decision, decisions, literal, table
+from tests.bpmn.build import tag
+from tests.dmn.build import DISCOUNT, cell, decision, decisions, entries, knowledge_model, literal, needs, table
 
 RULES = (["> 0", "1"], ["> 10", "2"], ["> 20", "2"])
 
@@ -102,7 +103,7 @@ def test_earlier_versions_of_the_standard_and_other_encodings_are_read():
     [
         ([], "The file has no decision."),
         ([decision("a", "")], "The decision 'a' has no table and no expression."),
-        ([decision("a", "<context/>")], "has a boxed context, which is not supported"),
+        ([decision("a", "<for/>")], "has a boxed for that lacks one of its parts"),
         ([decision("a", literal("1"))] * 2, "2 have 'a'"),
         ([decision("a", literal("1"), ["b"])], "requires '#b', which is not a decision of this file"),
         ([decision("a", literal("1"), ["b"]), decision("b", literal("1"), ["a"])], "requires itself"),
@@ -113,9 +114,9 @@ def test_earlier_versions_of_the_standard_and_other_encodings_are_read():
         ([decision("a", table(["x"], ["y"], ["1"]))], "another number of cells in rule 1"),
         ([decision("a", table([], []))], "has no output column"),
         ([decision("a", table([], ["y", "y"]))], "each needs a name of its own"),
-        ([decision("a", table([], ["y"], policy="PRIORITY"))], "hit policy PRIORITY, which is not supported"),
+        ([decision("a", table([], ["y"], policy="LAST"))], "hit policy LAST, which is not supported"),
         ([decision("a", table([], ["y", "z"], policy="COLLECT", aggregation="SUM"))], "a single output column"),
-        ([decision("a", table([], ["y"], *[["1"]] * 10_001))], "at most 500 decisions, 10,000 cells"),
+        ([decision("a", table([], ["y"], *[["x"]] * 10_001))], "at most 10,000 cells with more than"),
         ([decision("a", table(["x"], ["y"], *[["1," * 5000 + "1", "1"]] * 10))], "100,000 characters"),
         ([decision("a", table(["x"], ["y"], ["< 1,000", "1"]))], "'< 1,000' in rule 1: write numbers without"),
         ([decision("a", table(["x"], ["y"], ["10-20", "1"]))], "write a range as"),
@@ -125,3 +126,72 @@ def test_earlier_versions_of_the_standard_and_other_encodings_are_read():
 def test_a_file_that_cannot_be_evaluated_is_refused_by_name(parts, problem):
     with pytest.raises(ModelError, match=problem):
         read_models("model.dmn", decisions(*parts))
+
+
+def box(kind, *parts):
+    return tag(
+        kind,
+        "".join(tag(name, literal(text)) for name, text in parts),
+        iteratorVariable="i" if kind != "filter" else None,
+    )
+
+
+def invoke(name, parameter, text):
+    return tag("invocation", literal(name) + tag("binding", tag("parameter", name=parameter) + literal(text)))
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        literal("if n = 0 then 0 else 2 + twice(n - 1)"),
+        table(["n"], ["y"], ["< 0", "0"], [">= same(0)", "same(n) * 2"]),
+        entries(literal("a + b"), a=literal("n"), b=invoke("same", "n", "a")),
+    ],
+)
+@pytest.mark.parametrize("call", [literal("twice(x)"), literal("twice(n: x)"), invoke("twice", "n", "x")])
+def test_a_knowledge_model_is_a_function(body, call):
+    models = knowledge_model("same", literal("n")), knowledge_model("twice", body, needs("same"))
+    assert run(decisions(*models, decision("d", needs("twice") + call)), x=4) == 8
+
+
+@pytest.mark.parametrize(
+    ("body", "call", "failure"),
+    [
+        ("f(n)", literal("f(1)"), "too deeply"),
+        ("if n = 0 then 0 else f(n - 1) + f(n - 1)" + " " * 9000 + "+ 0", literal("f(30)"), "too many steps"),
+        ("n", invoke("f", "m", "1"), "the parameters of the function are n"),
+    ],
+    ids=["endless", "exponential", "misnamed"],
+)
+def test_a_wrong_call_fails_with_its_reason(body, call, failure):
+    assert failure in run(decisions(knowledge_model("f", literal(body)), decision("d", needs("f") + call)))
+
+
+@pytest.mark.parametrize(
+    ("logic", "result"),
+    [
+        (entries(a=literal("x"), b=tag("list", literal("a") + literal("2"))), {"a": 4, "b": [4, 2]}),
+        (tag("relation", '<column name="a"/>' + tag("row", literal("x"))), [{"a": 4}]),
+        (entries(literal("f()"), f=tag("functionDefinition", literal("x"))), 4),
+        (box("conditional", ("if", "x > 1"), ("then", "1"), ("else", "1 / 0")), 1),
+        (box("filter", ("in", "[{a: 1}, {a: 5}]"), ("match", "a > x and item.a > 0")), [{"a": 5}]),
+        (box("for", ("in", "[1..2]"), ("return", "i * x")), [4, 8]),
+        (box("some", ("in", "[1, 5]"), ("satisfies", "i > x")), True),
+        (box("every", ("in", "[1, 5]"), ("satisfies", "i > x")), False),
+    ],
+)
+def test_boxed_expressions(logic, result):
+    assert run(decisions(decision("d", logic)), x=4) == result
+
+
+@pytest.mark.parametrize(("policy", "result"), [("PRIORITY", "a, b"), ("OUTPUT ORDER", ["a, b", "low", "other"])])
+def test_output_values_rank_the_results(policy, result):
+    logic = table([], ["y"], ['"other"'], ['"low"'], ['"a, b"'], policy=policy)
+    ranked = logic.replace("</output>", cell("outputValues", '"a, b", "low"') + "</output>")
+    assert run(decisions(decision("d", ranked))) == result
+    assert "no output values" in read_models("d.dmn", decisions(decision("d", logic)))[0].warnings[0].message
+
+
+def test_a_table_may_have_thousands_of_rows():
+    rows = ([f'"postcode-{it}"', f'"district-{it}"'] for it in range(5100))
+    assert run(decisions(decision("d", table(["x"], ["y"], *rows))), x="postcode-5099") == "district-5099"

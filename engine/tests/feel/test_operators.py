@@ -110,7 +110,7 @@ def test_types(text, result):
         ("[5..1]", "the start of a range must not be above its end"),
         ('[1.."z"]', ".. does not work for number and string"),
         ("paid and customer > 5", "> does not work for string and number in customer > 5"),
-        ("customer.length", ".length does not work for string"),
+        ("today().length", ".length does not work for date"),
     ],
 )
 def test_operator_errors_name_the_expression_and_the_types(text, reason):

@@ -81,23 +81,24 @@ def most_frequent(items: list[Any]) -> list[Any]:
     return [value for value, count in counts.items() if count == most]
 
 
-def _check_booleans(items: list[Any]) -> None:
-    # Unlike with `and` and `or`, a single non-boolean value invalidates the result.
+def _decide(items: list[Any], deciding: bool) -> bool:
+    """As with `and` and `or`, one item may decide whatever the others are."""
+    if any(item is deciding for item in items):
+        return deciding
     if not all(type(item) is bool for item in items):
         raise TypeError("not every item is a boolean")
+    return not deciding
 
 
 @builtin("and(list: list)", takes_items=True)  # the name in older models
 @builtin("all(list: list)", takes_items=True)
 def all_true(items: list[Any]) -> bool:
     """Return whether no item is false."""
-    _check_booleans(items)
-    return all(items)
+    return _decide(items, False)
 
 
 @builtin("or(list: list)", takes_items=True)  # the name in older models
 @builtin("any(list: list)", takes_items=True)
 def any_true(items: list[Any]) -> bool:
     """Return whether an item is true."""
-    _check_booleans(items)
-    return any(items)
+    return _decide(items, True)

@@ -33,10 +33,10 @@ def get_entries(context: dict[str, Any]) -> list[dict[str, Any]]:
 
 @builtin("context(entries: list)")
 def make_context(entries: list[dict[str, Any]]) -> dict[str, Any]:
-    """Create a context out of keys with their values."""
+    """Create a context out of keys with their values; of the same key, the last value counts."""
     context = {entry["key"]: entry["value"] for entry in entries}
-    if len(context) != len(entries) or not all(type(key) is str for key in context):
-        raise ValueError("keys must be unique strings")
+    if not all(type(key) is str for key in context):
+        raise ValueError("keys must be strings")
     return context
 
 
@@ -56,10 +56,8 @@ def put_by_path(context: dict[str, Any], keys: list[str], value: Any) -> dict[st
         raise ValueError("the path must be a non-empty list of strings")
     changed = inner = dict(context)
     for key in keys[:-1]:
-        next_inner = inner.get(key, {})
-        if type(next_inner) is not dict:
-            raise ValueError(f"{key!r} is not a context")
-        inner[key] = inner = dict(next_inner)
+        next_inner = inner.get(key)
+        inner[key] = inner = dict(next_inner) if type(next_inner) is dict else {}
     inner[keys[-1]] = value
     return changed
 

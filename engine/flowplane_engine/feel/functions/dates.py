@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from flowplane_engine.feel import days
-from flowplane_engine.feel.arithmetic import Number
+from flowplane_engine.feel.arithmetic import Number, drop_scale
 from flowplane_engine.feel.context import Context
 from flowplane_engine.feel.days import SECOND, date_of, day_of
 from flowplane_engine.feel.functions.registry import builtin
@@ -13,6 +14,9 @@ from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Tempo
 from flowplane_engine.feel.temporal_arithmetic import at_ms
 from flowplane_engine.feel.temporal_text import count_time, parse_temporal
 
+_OFFSET = re.compile(r"(?:UTC|GMT|UT)?(?P<sign>[-+])(?P<hours>\d\d?)(?::?(?P<minutes>[0-5]\d))?", re.ASCII)
+# Java writes a negative duration with a sign before each part.
+_NEGATIVE_PARTS = re.compile(r"P(?:T?-[\d.]+[YMDHS])+")
 _MAX_YEAR = 999_999_999
 _WEEKDAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _MONTHS = (
@@ -97,12 +101,18 @@ def join_date_time(date: Date | DateTime, time: Time) -> DateTime:
 @builtin("date and time(date: date and time, timezone: string)")
 def move_to_zone(moment: DateTime, zone: str) -> DateTime:
     """Return the same moment in another time zone; a local time without a zone is taken in UTC."""
+    if offset := _OFFSET.fullmatch(zone):
+        seconds = int(offset["hours"]) * 3600 + int(offset["minutes"] or 0) * 60
+        count_time(0, 0, 0, seconds)
+        return DateTime.from_utc(moment.position, -seconds if offset["sign"] == "-" else seconds)
     return DateTime.from_utc(moment.position, 0 if zone == "Z" else zone)
 
 
 @builtin("duration(from: string|duration)")
 def to_duration(value: Any) -> Temporal:
     """Read a duration."""
+    if type(value) is str and value.startswith(("P", "-P")):
+        value = f"-{value.replace('-', '')}" if _NEGATIVE_PARTS.fullmatch(value) else value.upper()
     value = _parse(value)
     if not isinstance(value, MonthsDuration | TimeDuration):
         raise ValueError("the text is not a duration")
@@ -118,7 +128,7 @@ def make_endless_cycle(interval: Temporal) -> str:
 @builtin("cycle(repetitions: number, interval: duration)")
 def make_cycle(repetitions: Number, interval: Temporal) -> str:
     """Write the cycle of a timer that happens this many times."""
-    return f"R{repetitions}/{interval}"
+    return f"R{drop_scale(repetitions)}/{interval}"
 
 
 @builtin("years and months duration(from: date|date and time, to: date|date and time)")

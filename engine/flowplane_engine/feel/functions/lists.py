@@ -14,14 +14,14 @@ from flowplane_engine.feel.values import Function, check_order, equals, type_nam
 _KEY_STEPS = 5
 
 
-def index_of(items: list[Any], position: Number, *, may_follow: bool = False) -> int:
-    """Turn a position from 1, or backwards from -1, into an index from 0.
+def index_of(items: list[Any], position: Number) -> int:
+    """Turn a position from 1, or backwards from -1, into an index from 0, which may lie outside the list.
 
     Raises:
-        ValueError: The list has no such position.
+        ValueError: The position is 0.
     """
     number = int(position)
-    if not 1 <= abs(number) <= len(items) + (may_follow and number > 0):
+    if not number:
         raise ValueError(f"there is no position {number} in a list of {len(items)}")
     return number - 1 if number > 0 else len(items) + number
 
@@ -40,14 +40,9 @@ def find_positions(context: Context, items: list[Any], match: Any) -> list[int]:
 
 @builtin("sublist(list: list, start position: number, length?: number)")
 def cut_list(items: list[Any], start: Number, length: Number | None = None) -> list[Any]:
-    """Return the items from a position on."""
+    """Return the items from a position on, as far as the list has them."""
     begin = index_of(items, start)
-    if length is None:
-        return items[begin:]
-    end = begin + int(length)
-    if not begin <= end <= len(items):
-        raise ValueError(f"the length {int(length)} is out of range")
-    return items[begin:end]
+    return items[max(begin, 0) : None if length is None else max(begin + int(length), 0)]
 
 
 @builtin("append(list: list, ...item: any)")
@@ -56,16 +51,17 @@ def append(items: list[Any], *more: Any) -> list[Any]:
     return [*items, *more]
 
 
-@builtin("concatenate(...list: list)")
-def concatenate(*lists: list[Any]) -> list[Any]:
-    """Join lists."""
-    return [item for items in lists for item in items]
+@builtin("concatenate(...lists: list|null)", is_recent=True)
+@builtin("concatenate(...list: list|null)")
+def concatenate(*lists: list[Any] | None) -> list[Any]:
+    """Join lists; null counts as an item."""
+    return [item for items in lists for item in ([None] if items is None else items)]
 
 
 @builtin("insert before(list: list, position: number, newItem: any)")
 def insert(items: list[Any], position: Number, item: Any) -> list[Any]:
     """Insert an item at a position."""
-    index = index_of(items, position, may_follow=True)
+    index = max(index_of(items, position), 0)
     return [*items[:index], item, *items[index:]]
 
 
@@ -73,13 +69,15 @@ def insert(items: list[Any], position: Number, item: Any) -> list[Any]:
 def remove(items: list[Any], position: Number) -> list[Any]:
     """Leave out the item at a position."""
     index = index_of(items, position)
-    return items[:index] + items[index + 1 :]
+    return items if index < 0 else items[:index] + items[index + 1 :]
 
 
 @builtin("list replace(list: list, position: number, newItem: any)")
 def replace_at(items: list[Any], position: Number, new_item: Any) -> list[Any]:
     """Replace the item at a position."""
     index = index_of(items, position)
+    if not 0 <= index < len(items):
+        raise ValueError(f"there is no position {int(position)} in a list of {len(items)}")
     return [*items[:index], new_item, *items[index + 1 :]]
 
 
@@ -155,8 +153,8 @@ def duplicates(context: Context, items: list[Any]) -> list[Any]:
     return [value for value, count in _count_equal(context, items) if count > 1]
 
 
-@builtin("union(...list: list)", takes_context=True)
-def union(context: Context, *lists: list[Any]) -> list[Any]:
+@builtin("union(...list: list|null)", takes_context=True)
+def union(context: Context, *lists: list[Any] | None) -> list[Any]:
     """Concatenate lists and remove duplicates."""
     return distinct(context, concatenate(*lists))
 

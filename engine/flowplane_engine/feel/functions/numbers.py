@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import decimal
 import random
 from decimal import Decimal
 from typing import Any
@@ -13,30 +12,40 @@ from flowplane_engine.feel.functions.registry import builtin
 
 _random = random.SystemRandom()
 _MIN_SCALE, _MAX_SCALE = -6111, 6176
+_MODES = ("UP", "DOWN", "CEILING", "FLOOR", "HALF_UP", "HALF_DOWN", "HALF_EVEN")
 
 
-def _register_rounding(signature: str, rounding: str) -> None:
-    @builtin(signature)
+def round_by_mode(number: Number, scale: Number, mode: str) -> Number:
+    """Round by a mode such as "HALF_UP"."""
+    digits = int(scale)
+    if not _MIN_SCALE <= digits <= _MAX_SCALE:
+        raise ValueError(f"the scale must be from {_MIN_SCALE} to {_MAX_SCALE}")
+    if mode.upper() not in _MODES:
+        raise ValueError(f"the modes are {', '.join(_MODES)}")
+    exact = DECIMAL128.create_decimal(number)
+    if exact.adjusted() + digits >= DECIMAL128.prec:
+        return number
+    return arithmetic.keep_scale(exact.quantize(Decimal((0, (1,), -digits)), f"ROUND_{mode.upper()}", DECIMAL128))
+
+
+def _register_rounding(signature: str, mode: str, *, is_recent: bool = False) -> None:
+    @builtin(signature, is_recent=is_recent)
     def round_number(number: Number, scale: Number = 0) -> Number:
         """Round to this many digits after the point, or with a negative scale before it."""
-        digits = int(scale)
-        if not _MIN_SCALE <= digits <= _MAX_SCALE:
-            raise ValueError(f"the scale must be from {_MIN_SCALE} to {_MAX_SCALE}")
-        exact = DECIMAL128.create_decimal(number)
-        if digits >= -int(exact.as_tuple().exponent):
-            return number
-        return simplify(exact.quantize(Decimal((0, (1,), -digits)), rounding, DECIMAL128))
+        return round_by_mode(number, scale, mode)
 
 
-_register_rounding("decimal(n: number, scale: number)", decimal.ROUND_HALF_EVEN)
-_register_rounding("floor(n: number, scale?: number)", decimal.ROUND_FLOOR)
-_register_rounding("ceiling(n: number, scale?: number)", decimal.ROUND_CEILING)
-_register_rounding("round up(n: number, scale: number)", decimal.ROUND_UP)
-_register_rounding("round down(n: number, scale: number)", decimal.ROUND_DOWN)
-_register_rounding("round half up(n: number, scale: number)", decimal.ROUND_HALF_UP)
-_register_rounding("round half down(n: number, scale: number)", decimal.ROUND_HALF_DOWN)
+_register_rounding("decimal(n: number, scale: number)", "HALF_EVEN")
+builtin("decimal(n: number, scale: number, mode: string)", is_recent=True)(round_by_mode)
+_register_rounding("floor(n: number, scale?: number)", "FLOOR")
+_register_rounding("ceiling(n: number, scale?: number)", "CEILING")
+for _mode in ("UP", "DOWN", "HALF_UP", "HALF_DOWN"):
+    _name = f"round {_mode.lower().replace('_', ' ')}"
+    _register_rounding(f"{_name}(n: number, scale: number)", _mode)
+    _register_rounding(f"{_name}(n: number)", _mode, is_recent=True)
 
 
+@builtin("abs(number: number)", is_recent=True)
 @builtin("abs(n: number|duration)")
 def absolute(value: Any) -> Any:
     """Return a number or a duration without its sign."""
@@ -49,7 +58,7 @@ def modulo(dividend: Number, divisor: Number) -> Number:
     remainder = DECIMAL128.remainder(dividend, divisor)
     if remainder and (remainder < 0) != (divisor < 0):
         remainder = DECIMAL128.add(remainder, divisor)
-    return simplify(remainder)
+    return arithmetic.keep_scale(remainder)
 
 
 @builtin("log(number: number)")
@@ -81,11 +90,8 @@ def make_random_number() -> Number:
 def _register_parity(name: str, remainder: int) -> None:
     @builtin(f"{name}(number: number)")
     def has_parity(number: Number) -> bool:
-        """Return whether a whole number is even, or odd."""
-        found = modulo(number, 2)
-        if found not in (0, 1):
-            raise ValueError("a fraction is neither even nor odd")
-        return found == remainder
+        """Return whether a number is even, or odd; a fraction is neither."""
+        return modulo(number, 2) == remainder
 
 
 _register_parity("even", 0)

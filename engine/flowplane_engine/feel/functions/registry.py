@@ -39,6 +39,7 @@ class Builtin(NamedTuple):
     parameters: list[Parameter]
     takes_context: bool
     takes_items: bool  # f(1, 2) is f([1, 2])
+    is_recent: bool  # releases before 1.7.0 lack it; register it after the earlier signatures
 
     def accepts(self, count: int, names: list[str]) -> bool:
         """Return whether it can be called with this many arguments, or with arguments of these names."""
@@ -75,7 +76,9 @@ _SIGNATURE = re.compile(r"(?P<name>[a-z0-9 ]+)\((?P<parameters>.*)\)")
 _PARAMETER = re.compile(r"(?P<repeated>\.\.\.)?(?P<name>[\w ]+)(?P<optional>\?)?: (?P<types>[\w |]+)")
 
 
-def builtin(signature: str, *, takes_context: bool = False, takes_items: bool = False) -> Callable[[_Run], _Run]:
+def builtin(
+    signature: str, *, takes_context: bool = False, takes_items: bool = False, is_recent: bool = False
+) -> Callable[[_Run], _Run]:
     """Register a function for expressions under a signature such as `substring(string: string, length?: number)`.
 
     It may raise ValueError with the reason why it has no result, or TypeError if it does not work for such values.
@@ -92,7 +95,9 @@ def builtin(signature: str, *, takes_context: bool = False, takes_items: bool = 
         parameters.append(Parameter(part["name"], types, bool(part["optional"]), bool(part["repeated"])))
 
     def register(run: _Run) -> _Run:
-        FUNCTIONS.setdefault(found["name"], []).append(Builtin(signature, run, parameters, takes_context, takes_items))
+        FUNCTIONS.setdefault(found["name"], []).append(
+            Builtin(signature, run, parameters, takes_context, takes_items, is_recent)
+        )
         return run
 
     return register

@@ -10,7 +10,7 @@ from typing import Any
 from flowplane_engine.feel.arithmetic import Number, read_number
 from flowplane_engine.feel.context import Context
 from flowplane_engine.feel.functions.registry import builtin
-from flowplane_engine.feel.text import write_text
+from flowplane_engine.feel.text import write_for_people
 
 _NUMBER = re.compile(r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d+)?", re.ASCII)
 
@@ -18,7 +18,7 @@ _NUMBER = re.compile(r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d+)?", re.ASCII)
 @builtin("string(from: any)", takes_context=True)
 def write_string(context: Context, value: Any) -> str | None:
     """Write a value as text."""
-    return None if value is None else write_text(value, context)
+    return None if value is None else write_for_people(value, context)
 
 
 @builtin("number(from: string, grouping separator?: string|null, decimal separator?: string|null)")
@@ -40,8 +40,8 @@ def parse_number(text: str, grouping: str | None = None, decimal_separator: str 
 def cut(text: str, start: Number, length: Number | None = None) -> str:
     """Return the text from a position on, counted from 1, or backwards from -1."""
     position = int(start)
-    if position == 0 or (length is not None and length < 1):
-        raise ValueError("positions start at 1 or -1, and the length must be at least 1")
+    if position == 0 or (length is not None and length < 0):
+        raise ValueError("positions start at 1 or -1, and the length cannot be negative")
     begin = position - 1 if position > 0 else max(len(text) + position, 0)
     return text[begin:] if length is None else text[begin : begin + int(length)]
 
