@@ -16,6 +16,8 @@ from flowplane_engine.bpmn.source import NULL
 from flowplane_engine.feel import Expression
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from flowplane_engine.bpmn.document import XmlElement
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.bpmn.source import Source
@@ -60,12 +62,17 @@ def read_job_task(source: Source, xml: XmlElement, element: Element) -> None:
     if document.extension(xml, "calledDecision") is not None:
         source.problems.add(xml, "calls a decision, which only a business rule task can")
         return
+    element.behavior = Behavior.JOB
+    element.job = read_task_definition(source, xml)
+
+
+def read_task_definition(source: Source, xml: XmlElement) -> Job:
+    """Return the job that an element's extension specifies."""
     definition = document.extension(xml, "taskDefinition")
     job_type = "" if definition is None else document.attribute(definition, "type")
     if not job_type:
         source.problems.add(xml, "has no job type")
-    element.behavior = Behavior.JOB
-    element.job = _read_job(source, xml, source.read_value(xml, "a job type", job_type))
+    return _read_job(source, xml, source.read_value(xml, "a job type", job_type))
 
 
 def read_business_rule_task(source: Source, xml: XmlElement, element: Element) -> None:
@@ -108,13 +115,22 @@ def read_form_id(xml: XmlElement) -> str:
 
 
 def _read_job(source: Source, xml: XmlElement, job_type: Expression) -> Job:
-    definition = document.extension(xml, "taskDefinition")
+    retries = read_retries(source, xml, document.extension(xml, "taskDefinition"))
+    return Job(job_type, retries, encode_headers(document.extensions(xml, "taskHeaders", "header")))
+
+
+def read_retries(source: Source, xml: XmlElement, definition: XmlElement | None) -> Expression:
+    """Return the retries of an element's task definition or listener."""
     text = "" if definition is None else document.attribute(definition, "retries")
     retries = source.read_value(xml, "a number of retries", text or DEFAULT_RETRIES)
     if retries.is_constant and not re.fullmatch(r"\d{1,9}", retries.text):
         source.problems.add(xml, f"has {retries.text!r} retries, which is not a whole number")
-    headers = {h.get("key", ""): h.get("value", "") for h in document.extensions(xml, "taskHeaders", "header")}
-    return Job(job_type, retries, msgspec.json.encode(headers))
+    return retries
+
+
+def encode_headers(headers: Iterable[XmlElement]) -> bytes:
+    """Return task headers as JSON."""
+    return msgspec.json.encode({it.get("key", ""): it.get("value", "") for it in headers})
 
 
 def read_script_task(source: Source, xml: XmlElement, element: Element) -> None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
 from flowplane_engine.bpmn import document
-from flowplane_engine.bpmn.activities import find_result_variable
+from flowplane_engine.bpmn.activities import find_result_variable, read_task_definition
 from flowplane_engine.bpmn.graph import AdHoc, Behavior
+from flowplane_engine.feel import encode_json
+from flowplane_engine.feel.ai_parameters import describe_parameter, find_ai_calls
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
@@ -19,8 +19,6 @@ if TYPE_CHECKING:
 
 def read_ad_hoc(source: Source, xml: XmlElement) -> AdHoc:
     """Return the settings of an ad hoc subprocess. `list_elements` completes them."""
-    if document.extension(xml, "taskDefinition") is not None:
-        source.problems.add(xml, "is implemented by a job worker, which is not supported yet")
     if document.flag(xml, "triggeredByEvent"):
         source.problems.add(xml, "cannot be an event subprocess")
     settings = document.extension(xml, "adHoc")
@@ -33,7 +31,11 @@ def read_ad_hoc(source: Source, xml: XmlElement) -> AdHoc:
     result = source.read_expression(xml, "an output element", result_text or "null")
     condition = document.child(xml, "completionCondition")
     text = "" if condition is None else document.text(condition)
+    worker = None if document.extension(xml, "taskDefinition") is None else read_task_definition(source, xml)
+    if worker is not None and (element_ids or text):
+        source.problems.add(xml, "has a job worker, so it cannot have active elements or a completion condition")
     return AdHoc(
+        worker=worker,
         element_ids=source.read_expression(xml, "an active elements collection", element_ids or "[]"),
         completion_condition=source.read_expression(xml, "a completion condition", text) if text else None,
         cancels_remaining=document.flag(xml, "cancelRemainingInstances", default=True),
@@ -51,9 +53,9 @@ def list_elements(draft: Draft) -> None:
         if ad_hoc is not None and _can_be_activated(xml):
             ad_hoc.elements[element.id] = element
             if not element.incoming:
-                descriptions.setdefault(ad_hoc, []).append(_describe(element, xml))
+                descriptions.setdefault(ad_hoc, []).append(_describe(draft, element, xml))
     for ad_hoc, described in descriptions.items():
-        ad_hoc.description = msgspec.json.encode(described)
+        ad_hoc.description = encode_json(described)
 
 
 def _can_be_activated(xml: XmlElement) -> bool:
@@ -61,15 +63,26 @@ def _can_be_activated(xml: XmlElement) -> bool:
     return not is_started_otherwise and document.kind(xml) != "boundaryEvent"
 
 
-def _describe(element: Element, xml: XmlElement) -> dict[str, Any]:
+def _describe(draft: Draft, element: Element, xml: XmlElement) -> dict[str, Any]:
     properties = document.extensions(xml, "properties", "property")
     return {
         "elementId": element.id,
         "elementName": document.attribute(xml, "name"),
         "documentation": "\n".join(map(document.text, document.children(xml, "documentation"))),
         "properties": {it.get("name", ""): it.get("value", "") for it in properties},
-        "parameters": [],
+        "parameters": _list_parameters(draft, element, xml),
     }
+
+
+def _list_parameters(draft: Draft, element: Element, xml: XmlElement) -> list[dict[str, Any]]:
+    activity = element.body if element.loop is not None and element.body is not None else element
+    parameters = []
+    for mapping in activity.inputs[: activity.mapped_inputs]:
+        try:
+            parameters += [describe_parameter(call) for call in find_ai_calls(mapping.source)]
+        except ValueError as needed:
+            draft.problems.add(xml, f"calls fromAi, which needs {needed}")
+    return parameters
 
 
 def check_joins(draft: Draft) -> None:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 MAX_ELEMENTS = 10_000
 MAX_MAPPINGS = 20_000
+MAX_LISTENERS = 10_000
 # Each inclusive gateway stores all its upstream elements.
 MAX_INCLUSIVE_GATEWAYS = 100
 _ID = re.compile(r"[\w.-]+")
@@ -32,7 +33,8 @@ def check_size(source: Source, processes: list[XmlElement]) -> None:
     """
     limits = {
         "elements and flows": (MAX_ELEMENTS, len(processes) + _count(processes, *BEHAVIORS, "sequenceFlow")),
-        "input and output mappings": (MAX_MAPPINGS, _count_mappings(processes)),
+        "input and output mappings": (MAX_MAPPINGS, _count_extensions(processes, "input", "output")),
+        "listeners": (MAX_LISTENERS, _count_extensions(processes, "executionListener", "taskListener")),
         "inclusive gateways": (MAX_INCLUSIVE_GATEWAYS, _count(processes, "inclusiveGateway")),
     }
     for label, (limit, count) in limits.items():
@@ -45,8 +47,8 @@ def _count(processes: list[XmlElement], *kinds: str) -> int:
     return sum(1 for xml in processes for _ in document.descendants(xml, *kinds))
 
 
-def _count_mappings(processes: list[XmlElement]) -> int:
-    names = [f"{document.ZEEBE}{direction}" for direction in ("input", "output")]
+def _count_extensions(processes: list[XmlElement], *kinds: str) -> int:
+    names = [f"{document.ZEEBE}{kind}" for kind in kinds]
     return sum(1 for xml in processes for _ in xml.iterdescendants(*names))
 
 

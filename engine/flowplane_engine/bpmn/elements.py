@@ -8,6 +8,7 @@ from flowplane_engine.bpmn import activities, document, events
 from flowplane_engine.bpmn.ad_hoc import read_ad_hoc
 from flowplane_engine.bpmn.bindings import read_form_binding
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.listeners import read_listeners
 from flowplane_engine.bpmn.problems import shorten
 
 if TYPE_CHECKING:
@@ -64,8 +65,6 @@ _DETAILS = {
     "endEvent": events.read_throw_event,
 }
 _UNSUPPORTED_EXTENSIONS = {
-    ("executionListeners", "executionListener"): "execution listeners",
-    ("taskListeners", "taskListener"): "task listeners",
     ("linkedResources", "linkedResource"): "linked resources",
 }
 # Attributes of the standard, and the only value that is supported.
@@ -83,6 +82,7 @@ def read_process(draft: Draft) -> None:
     """Create the root element and all elements in it."""
     draft.process.root = draft.add(draft.xml, Behavior.SCOPE, None)
     _check_settings(draft, draft.xml)
+    read_listeners(draft.source, draft.xml, draft.process.root)
     _read_content(draft, draft.xml, draft.process.root, depth=0)
     draft.process.name = document.attribute(draft.xml, "name")
     draft.process.version_tag = document.read_version_tag(draft.xml)
@@ -135,6 +135,8 @@ def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, dept
         element = element.body
     element.inputs = activities.read_mappings(draft.source, xml, "input")
     element.outputs = activities.read_mappings(draft.source, xml, "output")
+    element.mapped_inputs = len(element.inputs)
+    read_listeners(draft.source, xml, element)
     if kind in _DETAILS:
         _DETAILS[kind](draft.source, xml, element)
     elif kind == "startEvent":

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.warnings import ModelWarning
+    from flowplane_engine.bpmn.job_kinds import ListenerEvent
     from flowplane_engine.feel import Expression
 
 
@@ -193,6 +194,7 @@ class AdHoc:
         element_ids: gives the elements to activate when it is entered.
         cancels_remaining: what is active is terminated once the completion condition holds.
         results_name, result, own_result_name: as in `Loop`, with one result for each flow.
+        worker: the job whose results choose the elements and the end, in place of the expressions.
         elements: those that can be activated, by id.
         description: those without an incoming flow, as JSON for whoever chooses among them.
     """
@@ -203,6 +205,7 @@ class AdHoc:
     results_name: str
     result: Expression
     own_result_name: str
+    worker: Job | None = None
     elements: dict[str, Element] = field(default_factory=dict)
     description: bytes = b"[]"
 
@@ -228,6 +231,8 @@ class Element:
         ad_hoc: the settings that an AD_HOC and its AD_HOC_FLOW share.
         reads_variables: whether entering it reads variables.
         has_conditions: one of its `catches` is a conditional event.
+        listener_headers: its own task headers, which its listeners get too.
+        mapped_inputs: how many of its `inputs` precede start listeners. A script may follow them.
     """
 
     id: str
@@ -257,6 +262,9 @@ class Element:
     decision: DecisionCall | None = None
     reads_variables: bool = True
     has_conditions: bool = False
+    listeners: dict[ListenerEvent, list[Job]] = field(default_factory=dict)
+    listener_headers: bytes = b"{}"
+    mapped_inputs: int = 0
 
     @property
     def condition(self) -> Condition | None:

@@ -3,20 +3,26 @@
 Each activation is a flow: a scope of its own for the element and those that follow it. The results so far, and whether
 the subprocess completes once it is empty, are kept as the progress of a loop without items. The variable with the
 results is only a copy, since a worker or a called process may send back an older value of it.
+
+With a worker, the subprocess has at most one job. Each flow that completes replaces it, so that the worker never
+decides from old results. That worker alone may replace the results, as an agent does before its next round.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.core.cancelling import cancel_jobs
 from flowplane_engine.core.catching import is_interrupted
 from flowplane_engine.core.conditions import holds
 from flowplane_engine.core.documents import NO_VARIABLES, split
-from flowplane_engine.core.events import IncidentReason, LoopEnded, LoopItemCompleted, LoopStarted, Step
+from flowplane_engine.core.events import IncidentReason, LoopEnded, LoopItemCompleted, LoopStarted, Step, WaitEnded
+from flowplane_engine.core.instances import Job
 from flowplane_engine.core.limits import (
     BYTES_FOR_EACH_FLOW,
     MAX_TOKENS_IN_A_SCOPE,
@@ -24,6 +30,7 @@ from flowplane_engine.core.limits import (
     check_room,
     require_room,
 )
+from flowplane_engine.core.listeners import create_job
 from flowplane_engine.core.mappings import describe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
@@ -34,10 +41,14 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.graph import AdHoc, Element
     from flowplane_engine.core.instances import ElementInstance, LoopProgress
+    from flowplane_engine.core.job_results import JobResult
     from flowplane_engine.core.tokens import Tokens
     from flowplane_engine.feel import Context
 
 ELEMENTS_VARIABLE = "adHocSubProcessElements"
+_decode_results = msgspec.json.Decoder(
+    Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
+).decode
 
 
 class AdHocSubprocesses:
@@ -63,6 +74,8 @@ class AdHocSubprocesses:
             self._tokens.write(instance.key, variables)
             for element_id in element_ids:
                 self._start_flow(instance, element_id, NO_VARIABLES)
+            if _settings(instance).worker is not None and not instance.child_count:
+                self._tokens.steps.append((instance, Step.CONTINUE))
 
         return start
 
@@ -99,8 +112,9 @@ class AdHocSubprocesses:
         steps, has_condition = self._tokens.steps, _settings(parent).completion_condition is not None
         # The completion condition comes first, so that nothing that it cancels can do another step.
         if parent.element.behavior is Behavior.AD_HOC:
+            cancel_jobs(self._tokens, parent, JobKind.AD_HOC_SUB_PROCESS)
             if completed is parent.element.body:
-                if not has_condition and not _has_flow(parent):
+                if not has_condition and _settings(parent).worker is None and not _has_flow(parent):
                     self._complete_when_empty(parent)
             elif completed.is_interrupting:
                 # An event subprocess has taken the place of everything else.
@@ -113,9 +127,12 @@ class AdHocSubprocesses:
             steps.appendleft((parent.parent, Step.CONTINUE))
 
     def advance(self, instance: ElementInstance) -> None:
-        """Evaluate the completion condition, and finish if nothing is left to wait for."""
+        """Ask the worker or the completion condition, and finish if nothing is left to wait for."""
         tokens, settings = self._tokens, _settings(instance)
         if not _is_completing(instance):
+            has_job = any(isinstance(wait, Job) for wait in instance.waits)
+            if (job := settings.worker) is not None and not has_job and not is_interrupted(instance):
+                create_job(tokens, instance, job, job.headers, JobKind.AD_HOC_SUB_PROCESS, ListenerEvent.UNSPECIFIED)
             condition = settings.completion_condition
             if condition is None or is_interrupted(instance) or not holds(condition, tokens.context_of(instance)):
                 return
@@ -140,7 +157,7 @@ class AdHocSubprocesses:
         for child in instance.children:
             self._tokens.terminate(child, ends_scope=True)
 
-    # The command ------------------------------------------------------------------------------------------------------
+    # The commands -----------------------------------------------------------------------------------------------------
 
     def activate(self, key: int, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool) -> None:
         """Activate elements, each with its own variables, perhaps in place of all that is active.
@@ -148,14 +165,9 @@ class AdHocSubprocesses:
         Raises:
             CommandRejected: one of them cannot be activated.
         """
-        element_ids = [element_id for element_id, _ in elements]
-        instance = self._find_subprocess(key, set(element_ids))
-        flows = len(elements) + (0 if cancels_remaining else instance.child_count)
-        if problem := _find_problem(instance, element_ids, flows):
-            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
+        instance = self._find_subprocess(key, {element_id for element_id, _ in elements})
+        self._check_elements(instance, elements, cancels_remaining=cancels_remaining)
         _check_running(instance)
-        for _, variables in elements:
-            check_room(self._tokens, instance, variables)
         if cancels_remaining:
             self._cancel_children(instance)
         for element_id, variables in elements:
@@ -163,6 +175,38 @@ class AdHocSubprocesses:
         if cancels_remaining and not elements:
             assert instance.element.body is not None
             self.continue_after(instance, instance.element.body)
+
+    def complete_job(self, job: Job, variables: bytes, result: JobResult) -> None:
+        """Do what the worker of a subprocess has decided. Raises `CommandRejected`."""
+        tokens, instance = self._tokens, job.owner
+        if result.is_fulfilled and result.elements:
+            reason = "A result can activate elements or fulfil the completion condition, but not both."
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
+        self._check_elements(instance, result.elements, cancels_remaining=result.cancels_remaining)
+        results = _read_results(variables, _settings(instance).results_name)
+        tokens.emit(WaitEnded(job.key))
+        if results is not None and results != self._progress(instance).results:
+            tokens.emit(LoopStarted(instance.key, b"[]"))
+            for index, item in enumerate(results):
+                tokens.written_bytes += len(item)
+                tokens.emit(LoopItemCompleted(instance.key, index, item))
+        tokens.take_results(instance, variables)
+        if result.cancels_remaining:
+            self._cancel_children(instance)
+        for element_id, own_variables in result.elements:
+            self._start_flow(instance, element_id, own_variables)
+        if result.is_fulfilled:
+            self._complete_when_empty(instance)
+            tokens.steps.append((instance, Step.CONTINUE))
+
+    def _check_elements(
+        self, instance: ElementInstance, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool
+    ) -> None:
+        flows = len(elements) + (0 if cancels_remaining else instance.child_count)
+        if problem := _find_problem(instance, [element_id for element_id, _ in elements], flows):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
+        for _, variables in elements:
+            check_room(self._tokens, instance, variables)
 
     def _find_subprocess(self, key: int, element_ids: set[str]) -> ElementInstance:
         instance = self._state.find_instance(key)
@@ -187,6 +231,17 @@ def list_results(instance: ElementInstance, *new: bytes) -> msgspec.Raw:
     """Return the JSON list of an ad hoc subprocess's results so far, in order of completion, and then the new ones."""
     results = [] if instance.loop is None else instance.loop.results
     return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
+
+
+def _read_results(variables: bytes, name: str) -> list[bytes] | None:
+    """Return the results that a worker's variables replace, if they do. Raises `CommandRejected`."""
+    if not name or (value := split(variables).get(name)) is None:
+        return None
+    try:
+        return [bytes(item) for item in _decode_results(value) or ()]
+    except msgspec.ValidationError:
+        reason = f"{name!r} is the output collection, so it must be a list of at most {MAX_TOKENS_IN_A_SCOPE:,} items."
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason) from None
 
 
 def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) -> list[tuple[int, bytes]]:
@@ -224,7 +279,7 @@ def _settings(instance: ElementInstance) -> AdHoc:
 
 
 def _is_subprocess(instance: ElementInstance) -> bool:
-    return instance.element.behavior is Behavior.AD_HOC and not instance.is_compensating
+    return instance.element.behavior is Behavior.AD_HOC and not instance.is_compensating and not instance.is_cancelled
 
 
 def _is_completing(instance: ElementInstance) -> bool:
@@ -233,7 +288,7 @@ def _is_completing(instance: ElementInstance) -> bool:
 
 def _has_flow(instance: ElementInstance) -> bool:
     child = instance.first_child
-    while child is not None and child.element is not instance.element.body:
+    while child is not None and (child.element is not instance.element.body or child.is_cancelled):
         child = child.next_sibling
     return child is not None
 
@@ -251,11 +306,13 @@ def _find_problem(instance: ElementInstance, element_ids: Sequence[Any], flows: 
 
 
 def _check_running(instance: ElementInstance) -> None:
-    if instance.loop is None:
+    if instance.listening is not None:
+        reason = "waits for listeners"
+    elif instance.loop is None:
         reason = "has not begun yet. If it has an incident, resolve that first"
     elif is_interrupted(instance):
         reason = "was interrupted by an event subprocess"
-    elif _is_completing(instance) and _settings(instance).completion_condition is not None:
+    elif _is_completing(instance) and (_settings(instance).completion_condition or _settings(instance).worker):
         reason = "has met its completion condition"
     else:
         return

@@ -7,12 +7,15 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.times import next_due
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.core.cancelling import cancel_jobs, hold_boundary_event, hold_event_subprocess
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     ConditionSubscribed,
     Exit,
     FormatRaised,
     IncidentReason,
+    ListeningChanged,
     MessageSubscribed,
     SignalContinued,
     SignalPostponed,
@@ -37,6 +40,7 @@ from flowplane_engine.core.limits import (
     find_excess,
     has_room,
 )
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import DeliverSignal
@@ -141,7 +145,13 @@ class EventCatcher:
             assert parent is not None
             if element.is_interrupting:
                 self._interrupt(owner)
-            tokens.complete(tokens.place(parent, element), variables)
+            event = tokens.place(parent, element)
+            if owner.is_cancelled:
+                hold_boundary_event(tokens, event, owner)
+            elif ListenerEvent.START in element.listeners:
+                # Behind an event-based gateway, an event is entered only when it has occurred.
+                tokens.emit(ListeningChanged(event.key, Listening(ListenerEvent.START, is_finishing=True)))
+            tokens.complete(event, variables)
 
     def start_instance(
         self, element: Element, variables: bytes, correlation_key: str = "", traceparent: str = ""
@@ -152,7 +162,7 @@ class EventCatcher:
         started = tokens.start(element.process, correlation_key=correlation_key, traceparent=traceparent)
         start = tokens.place(started, element)
         tokens.take_results(start, variables)
-        if element.outputs:
+        if element.outputs and ListenerEvent.START not in started.element.listeners:
             # Do this first, because event subprocesses may depend on variables that these mappings create.
             tokens.steps.append((start, Step.FINISH))
         tokens.steps.append((started, Step.BEGIN))
@@ -173,8 +183,14 @@ class EventCatcher:
             for wait in owner.waits:
                 if isinstance(wait, Subscription) and is_event_subprocess(wait.element):
                     tokens.end_wait(wait)
+            cancel_jobs(tokens, owner, JobKind.AD_HOC_SUB_PROCESS)
+        if element.is_interrupting and owner.child_count:
+            subprocess = tokens.place(owner, element)
+            hold_event_subprocess(tokens, subprocess)
+        else:
+            subprocess = tokens.enter(owner, element)
         assert element.start is not None
-        return tokens.place(tokens.enter(owner, element), element.start)
+        return tokens.place(subprocess, element.start)
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""
@@ -370,6 +386,8 @@ def _is_start(subscription: SignalSubscription) -> bool:
 def is_interrupted(scope: ElementInstance) -> bool:
     """Return whether an event subprocess has ended everything else in a scope."""
     first = scope.first_child
+    while first is not None and first.is_cancelled:
+        first = first.next_sibling
     return first is not None and is_event_subprocess(first.element) and first.element.is_interrupting
 
 

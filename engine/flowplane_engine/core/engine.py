@@ -16,7 +16,7 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.controls import change_controls, purge_log
 from flowplane_engine.core.deletions import delete_resource
 from flowplane_engine.core.deployments import Deployed
-from flowplane_engine.core.documents import NO_VARIABLES, join
+from flowplane_engine.core.documents import NO_VARIABLES, join, merge
 from flowplane_engine.core.due_items import DueItemFailed
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
 from flowplane_engine.core.events import (
@@ -30,6 +30,7 @@ from flowplane_engine.core.incidents import resolve_incident
 from flowplane_engine.core.instances import (
     Job,
 )
+from flowplane_engine.core.job_results import NO_RESULT, JobResult, PendingChange
 from flowplane_engine.core.limits import (
     check_room,
     start_slice,
@@ -185,8 +186,10 @@ class Engine(EngineBase):
         """Take some keys of top-level instances from a list, cancel those that run, and return how many they were."""
         count, may_go_on = 0, start_slice(self._tokens)
         while keys and may_go_on():
-            if self.state.find_instance(key := keys.pop()):
-                self.cancel_instance(key)
+            if instance := self.state.find_instance(keys.pop()):
+                # The second time, listeners without a worker must not keep a cluster full.
+                self._tokens.terminate(instance, skips_listeners=instance.is_cancelled)
+                self._execution.run()
                 count += 1
         return count
 
@@ -201,15 +204,17 @@ class Engine(EngineBase):
         self._migrator.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
         self._execution.run()
 
-    def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> None:
+    def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> PendingChange | None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
         instance = find_element_instance(self.state, scope_key)
         check_room(self._tokens, instance, variables)
-        if is_local:
+        change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
+        if change is None and is_local:
             self._tokens.write(scope_key, variables)
-        else:
+        elif change is None:
             self._tokens.distribute(instance, variables)
         self._execution.run()
+        return change
 
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.find_instance(key)
@@ -232,14 +237,20 @@ class Engine(EngineBase):
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
         """Return a job's variables as JSON: all of them, or those named."""
+        if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
+            # A task listener decides about these.
+            return documents.select(merge(documents.visible_document(job.owner), listening.variables), names)
         if names:
             return join(documents.select_visible(self.state.documents, job.owner, names))
         return documents.visible_document(job.owner)
 
-    def complete_job(self, key: int, variables: bytes = NO_VARIABLES) -> None:
-        """Complete a job with its result and continue the process."""
-        self._jobs.complete(key, variables)
+    def complete_job(
+        self, key: int, variables: bytes = NO_VARIABLES, result: JobResult = NO_RESULT, action: str = ""
+    ) -> PendingChange | None:
+        """Complete a job with its result and continue the process. `action` is for the listeners of a user task."""
+        change = self._jobs.complete(key, variables, result, action)
         self._execution.run()
+        return change
 
     def fail_job(
         self,
@@ -278,14 +289,24 @@ class Engine(EngineBase):
     # User tasks -----------------------------------------------------------------------------------------------------
 
     def change_user_task(
-        self, key: int, changes: Mapping[str, str], max_format: int = LATEST_FORMAT, *, only_if_unassigned: bool = False
-    ) -> None:
+        self,
+        key: int,
+        changes: Mapping[str, str],
+        max_format: int = LATEST_FORMAT,
+        *,
+        only_if_unassigned: bool = False,
+        action: str = "",
+    ) -> PendingChange | None:
         """Set attributes of a user task (`bpmn.assignments`); "" removes one."""
-        user_tasks.change_user_task(self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned)
+        change = user_tasks.change_user_task(
+            self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned, action=action
+        )
+        self._execution.run()
+        return change
 
-    def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES) -> None:
+    def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES, action: str = "") -> PendingChange | None:
         """Complete a user task with its result and continue the process."""
-        self.complete_job(user_tasks.find_user_task(self.state, key).key, variables)
+        return self.complete_job(user_tasks.find_user_task(self.state, key).key, variables, action=action)
 
     # Attachments ----------------------------------------------------------------------------------------------------
 

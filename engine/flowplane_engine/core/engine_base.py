@@ -62,7 +62,7 @@ class EngineBase:
         self._ad_hoc = AdHocSubprocesses(self._tokens)
         self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
         self._deployments = Deployments(self._tokens, self._catcher)
-        self._jobs = Jobs(self._tokens, self._catcher)
+        self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc)
         self._modifier = Modifier(self._tokens)
         self._migrator = Migrator(self._tokens, self._catcher)
         self._due_items = DueItems(self._tokens, self._catcher, self._conditions, self._execution)

@@ -15,6 +15,7 @@ from enum import IntEnum
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.attachment_events import *  # noqa: F403
 from flowplane_engine.core.event_base import Event as Event
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
 
 
@@ -340,6 +341,27 @@ class ConditionScheduled(Event, tag=40):
 
 
 # Only data of format 5 or later has the following events.
+
+
+class ListeningChanged(Event, tag=55):
+    """Listeners hold an element instance up, or with None no longer do."""
+
+    key: int
+    listening: Listening | None
+
+
+class ListenersAdvanced(Event, tag=56):
+    """This many of those listeners have completed, the last one with these corrections to a user task."""
+
+    key: int
+    done: int
+    corrections: dict[str, str] = {}
+
+
+class JobCancelled(Event, tag=57):
+    """A job is over without a result, while its owner is still active."""
+
+    key: int
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -31,8 +31,10 @@ from flowplane_engine.core.limits import (
     MAX_WRITTEN_BYTES,
     require_room,
 )
+from flowplane_engine.core.listeners import end_start_listeners, take_step
 from flowplane_engine.core.loops import Loops
-from flowplane_engine.core.mappings import apply_mappings, read_retries
+from flowplane_engine.core.mappings import apply_mappings, read_job_type, read_retries
+from flowplane_engine.core.task_listeners import plan_creation
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.user_tasks import prepare_headers
 from flowplane_engine.dmn.evaluation import evaluate
@@ -150,6 +152,8 @@ class Execution:
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
         try:
+            if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
+                return
             if step is Step.BEGIN:
                 self._begin(instance)
             elif step is Step.FINISH:
@@ -171,9 +175,11 @@ class Execution:
             self._compensate(instance)
             return
         context, document = self._constants, NO_VARIABLES
+        has_listened = instance.rare_fields and instance.listening
         if element.reads_variables:
+            inputs = element.inputs[element.mapped_inputs :] if has_listened else element.inputs
             context = self._tokens.context_of(instance)
-            document = documents.encode(apply_mappings(element.inputs, context))
+            document = documents.encode(apply_mappings(inputs, context))
             require_room(self._tokens, instance, document)
         elif element.catches:
             context = Context({}, self._state.now)
@@ -184,6 +190,8 @@ class Execution:
             self._tokens.write(instance.key, document)
         if action is not None:
             action()
+        if has_listened:
+            end_start_listeners(self._tokens, instance)
         if waits and instance.key in self._state.instances:
             self._catcher.open_waits(instance, waits)
 
@@ -196,12 +204,8 @@ class Execution:
     def _plan_job(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         job = element.job
         assert job is not None
-        type_: str = job.type.evaluate(context, "string")
-        if not type_:
-            raise CannotContinue(
-                IncidentReason.EVALUATION, f"{job.type.text!r} gave an empty string, but a job needs a type"
-            )
-        retries = read_retries(job.retries, context)
+        type_, retries = read_job_type(job.type, context), read_retries(job.retries, context)
+        listening = None
         headers = b""
         if job.computed_headers:
             values = {name: value.evaluate(context) for name, value in job.computed_headers.items()}
@@ -211,10 +215,14 @@ class Execution:
             headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)
+            if element.listeners:
+                headers, listening = plan_creation(instance, headers)
 
         def create() -> None:
             self._tokens.written_bytes += len(type_) + len(headers)
             self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
+            if listening is not None:
+                self._tokens.listen(instance, listening, Step.CONTINUE)
 
         return create
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.core.ad_hoc import list_results
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
@@ -21,6 +22,7 @@ from flowplane_engine.core.limits import (
     MAX_TOKENS_IN_A_SCOPE,
     require_room,
 )
+from flowplane_engine.core.listeners import begin_end_listeners
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings
 from flowplane_engine.core.tokens import CannotContinue
@@ -50,10 +52,14 @@ class Finisher:
             # An event subprocess has begun since this step was queued. The step comes again when that ends.
             return
         tokens, element, parent = self._tokens, instance.element, instance.parent
+        is_mapped = instance.rare_fields and instance.listening and instance.listening.event is ListenerEvent.END
+        if element.listeners and ListenerEvent.END in element.listeners and not (is_mapped or instance.is_compensating):
+            begin_end_listeners(tokens, instance, encode_json(self._evaluate_outputs(instance, element)))
+            return
         flows: Sequence[SequenceFlow] = ()
         ends_loop = False
         if parent is not None and not instance.is_compensating:
-            results = self._evaluate_outputs(instance, element)
+            results = {} if is_mapped else self._evaluate_outputs(instance, element)
             if parent.element.body is element:
                 if parent.element.loop is not None:
                     ends_loop = self._loops.collect(parent, instance, results)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.core.documents import NO_VARIABLES, OpenDocument
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.topics import discard
 from flowplane_engine.core.waits import (
     ConditionSubscription,
@@ -144,6 +146,7 @@ class ElementInstance:
 
     arrived_flows = _RareField[tuple[int, ...]](())
     loop = _RareField[LoopProgress | None](None)
+    listening = _RareField[Listening | None](None)
     kept = _RareField(NO_INSTANCES)
     correlation_key = _RareField("")
     traceparent = _RareField("")
@@ -209,7 +212,15 @@ class ElementInstance:
                 size += len(self.business_id) + sum(ITEM_BYTES + len(it) for it in self.tags + self.ends_after)
             elif (loop := self.loop) is not None:
                 size += loop.size
+            if (listening := self.listening) is not None:
+                size += listening.size
         return size
+
+    @property
+    def is_cancelled(self) -> bool:
+        """Whether it was terminated, and only waits for listeners (`core.cancelling`)."""
+        listening = self.listening
+        return listening is not None and listening.event in (ListenerEvent.CANCEL, ListenerEvent.CANCELING)
 
     @property
     def children(self) -> list[ElementInstance]:
@@ -296,7 +307,7 @@ class ElementInstance:
     def forget_progress(self) -> None:
         """Drop what only an active instance needs."""
         self.position, self.entered_children = -1, 0
-        self.arrived_flows, self.loop = (), None
+        self.arrived_flows, self.loop, self.listening = (), None, None
 
     def walk(self) -> Iterator[ElementInstance]:
         """Yield this instance and its active descendants in pre-order."""

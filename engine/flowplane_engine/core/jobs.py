@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import EventType
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     IncidentReason,
@@ -18,10 +19,15 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.instances import Job
 from flowplane_engine.core.limits import check_room
+from flowplane_engine.core.listeners import complete_listener
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.task_listeners import begin_change, check_unchanging, complete_task_listener
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.catching import EventCatcher
+    from flowplane_engine.core.job_results import JobResult, PendingChange
     from flowplane_engine.core.tokens import Tokens
 
 # Characters of a worker's name that the log keeps, with each of its jobs.
@@ -31,7 +37,8 @@ MAX_WORKER_NAME_LENGTH = 256
 class Jobs:
     """The lifecycle of a job, from activation to completion."""
 
-    def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, ad_hoc: AdHocSubprocesses) -> None:
+        self._ad_hoc = ad_hoc
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -45,12 +52,24 @@ class Jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         return jobs
 
-    def complete(self, key: int, variables: bytes) -> None:
-        """Complete a job with its result."""
+    def complete(self, key: int, variables: bytes, result: JobResult, action: str) -> PendingChange | None:
+        """Complete a job with its result. A user task may have to wait for its listeners."""
         job = self._find_workable(key)
         check_room(self._tokens, job.owner, variables)
-        self._tokens.emit(WaitEnded(key))
-        self._tokens.complete(job.owner, variables)
+        if not job.kind:
+            listeners = job.owner.element.listeners
+            if listeners and ListenerEvent.COMPLETING in listeners and key in self._state.user_tasks:
+                listening = Listening(ListenerEvent.COMPLETING, action=action or "complete", variables=variables)
+                return begin_change(self._tokens, job, listening)
+            self._tokens.emit(WaitEnded(key))
+            self._tokens.complete(job.owner, variables)
+        elif job.kind is JobKind.EXECUTION_LISTENER:
+            complete_listener(self._tokens, job, variables)
+        elif job.kind is JobKind.TASK_LISTENER:
+            complete_task_listener(self._tokens, job, variables, result)
+        else:
+            self._ad_hoc.complete_job(job, variables, result)
+        return None
 
     def fail(self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes) -> None:
         """Schedule a retry of a job, or raise an incident if no retries are left."""
@@ -69,6 +88,9 @@ class Jobs:
     def throw_error(self, key: int, code: str, message: str, variables: bytes) -> None:
         """Let a boundary event or event subprocess catch a worker's error; without one it is an incident."""
         job = self._find_workable(key)
+        if job.listener_event:
+            reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         check_room(self._tokens, job.owner, variables)
         if self._catcher.propagate(job.owner, EventType.ERROR, code, variables):
             return
@@ -108,6 +130,8 @@ class Jobs:
     def _find_workable(self, key: int) -> Job:
         """Return a job that a worker may report on."""
         job = self._find(key)
+        if job.owner.rare_fields and not job.kind:
+            check_unchanging(job)
         if job.is_blocked:
             raise CommandRejected(
                 RejectionCode.INVALID_STATE, f"Job {key} has an open incident, which must be resolved first."

@@ -42,7 +42,8 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     """Return the oldest instance of a flow's gateway that lacks its token. All newer ones lack it too."""
 
     def lacks_token(join: ElementInstance) -> bool:
-        return flow.index not in join.arrived_flows
+        # One whose listeners run has stopped waiting.
+        return flow.index not in join.arrived_flows and join.listening is None
 
     joins = scope.group_children().get(flow.target)
     if not joins or not lacks_token(next(reversed(joins.values()))):
@@ -65,7 +66,7 @@ def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:
     In a cycle, two joins can reach each other and must not both wait. A join waits if the other reaches it only through
     flows that have no token yet. If that does not decide it, neither waits.
     """
-    if join.element not in other.element.upstream:
+    if join.element not in other.element.upstream or other.listening is not None:
         return True
     return _lacks_token_of(join, other) and not _lacks_token_of(other, join)
 

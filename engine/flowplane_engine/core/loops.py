@@ -51,6 +51,9 @@ class Loops:
         assert progress is not None
         assert body is not None
         if progress.has_ended:
+            if not instance.child_count:
+                # The last of the cancelled items has waited for listeners.
+                self._tokens.steps.append((instance, Step.FINISH))
             return
         first, count = instance.entered_children, len(progress.items)
         at_once = ITEMS_AT_ONCE if not loop.is_sequential else 0 if instance.child_count else 1

@@ -73,6 +73,15 @@ def describe(value: Any) -> str:
     return f"the {type_name(value)} {text!r}" if 0 < len(text) < MAX_EXAMPLE_LENGTH else type_name(value)
 
 
+def read_job_type(expression: Expression, context: Context) -> str:
+    """Evaluate a job's type. Raises `CannotContinue` if it is empty."""
+    type_: str = expression.evaluate(context, "string")
+    if not type_:
+        reason = f"{expression.text!r} gave an empty string, but a job needs a type"
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    return type_
+
+
 def read_retries(expression: Expression, context: Context) -> int:
     """Evaluate a job's number of retries.
 

@@ -163,12 +163,19 @@ def _identity(element: Element, element_ids: Mapping[str, str]) -> tuple[str, Ev
 
 def _has_started(instance: ElementInstance) -> bool:
     """Return whether an instance has run its first step and so already waits for its events."""
+    if instance.listening is not None and (instance.is_cancelled or not instance.listening.event.is_of_task):
+        return False
     return not any(
         isinstance(wait, (Incident, PostponedStep))
         and wait.step is Step.BEGIN
         and not (isinstance(wait, Incident) and wait.wait_key)
         for wait in instance.waits
     )
+
+
+def _has_worker(element: Element) -> bool:
+    ad_hoc = (element.body or element).ad_hoc
+    return ad_hoc is not None and ad_hoc.worker is not None
 
 
 def _counterpart(element: Element, process: Process, element_ids: Mapping[str, str]) -> Element | None:
@@ -184,7 +191,7 @@ def _counterpart(element: Element, process: Process, element_ids: Mapping[str, s
     target = process.by_id.get(element_ids.get(element.id, element.id))
     if target is None or target.scope is not scope:
         return None
-    if target.behavior is not element.behavior:
+    if target.behavior is not element.behavior or _has_worker(target) != _has_worker(element):
         return None
     if element.behavior is Behavior.JOIN and target.incoming != element.incoming:
         # The tokens that have arrived are known by the number of their flow.

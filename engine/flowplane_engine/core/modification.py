@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.core.cancelling import end_cancelled
 from flowplane_engine.core.events import (
     Step,
 )
@@ -108,19 +109,29 @@ class Modifier:
         """Activate elements, then terminate others. Raises `CommandRejected`."""
         entries, ends = self._plan(process_instance, modification)
         ending = {instance for end in ends for instance in end.walk()}
+        cancelled = {end for end in ends if end.is_cancelled}
         has_new_token = any(entry.ancestor not in ending for entry in entries)
-        if not has_new_token and all(it.child_count or it in ending for it in process_instance.walk()):
+        if (
+            not has_new_token
+            and len(cancelled) < (len(ends) or 1)
+            and all(it.child_count or it in ending or it.is_cancelled for it in process_instance.walk())
+        ):
             check_can_end(process_instance)
         for entry in entries:
             if entry.activation.ancestor_key:
                 entered = self.enter_path(entry.ancestor, entry.path, lambda _: False)
             else:
                 # In a scope that is about to end, the new token would end too.
-                entered = self.enter_path(entry.ancestor, entry.path, lambda scope: scope not in ending)
+                entered = self.enter_path(entry.ancestor, entry.path, lambda it: it not in ending and not it.listening)
             for scope_id, variables in entry.activation.variables:
                 self._tokens.write(_scope_around(entered, scope_id or process_instance.element.id).key, variables)
+        remaining: dict[ElementInstance, list[ElementInstance]] = {}
         for instance in ends:
-            self._end(instance)
+            if instance not in cancelled:
+                self._end(instance, remaining)
+            elif instance.key in self._state.instances:
+                # Terminating it once more, by its key, skips its listeners.
+                end_cancelled(self._tokens, instance)
 
     def _plan(
         self, process_instance: ElementInstance, modification: Modification
@@ -128,7 +139,7 @@ class Modifier:
         """Return where tokens are to be put, and the instances to end."""
         by_element: dict[Element, list[ElementInstance]] = {}
         for instance in process_instance.walk():
-            if instance.process_instance is process_instance:
+            if instance.process_instance is process_instance and not instance.is_cancelled:
                 by_element.setdefault(instance.element, []).append(instance)
 
         def find(name: int | str) -> list[ElementInstance]:
@@ -165,6 +176,9 @@ class Modifier:
             ancestor = next((it for it in scopes_of(source) if it is not source and it.element in scopes), ancestor)
         if ancestor.is_compensating:
             raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
+        if (held := source if source is not None and source.is_cancelled else ancestor).listening is not None:
+            reason = f"{held.element.id!r} waits for listeners. Try again when they have completed."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         around = {"", target.id, *(scope.id for scope in scopes)}
         for scope_id, variables in activation.variables:
             check_room(self._tokens, ancestor, variables)
@@ -172,15 +186,21 @@ class Modifier:
                 raise _invalid(f"The element {scope_id!r} is not a scope around {target.id!r}.")
         return _Entry(activation, ancestor, self.find_path(ancestor.element, target.id))
 
-    def _end(self, instance: ElementInstance) -> None:
-        """Terminate an instance and any enclosing scopes that become empty."""
+    def _end(self, instance: ElementInstance, remaining: dict[ElementInstance, list[ElementInstance]]) -> None:
+        """Terminate an instance and any enclosing scopes that become empty.
+
+        `remaining` has the children of scopes that may still run, so that thousands are not searched for each end.
+        """
         current: ElementInstance | None = instance
-        while current is not None and current.key in self._state.instances:
+        while current is not None and current.key in self._state.instances and not current.is_cancelled:
             self._tokens.terminate(current)
-            if current.parent is not None and current.parent.child_count:
-                self._tokens.steps.append((current.parent, Step.CONTINUE))
-                return
-            current = current.parent
+            if (current := current.parent) is not None:
+                children = remaining[current] = remaining.get(current) or current.children
+                while children and (children[-1].is_cancelled or children[-1].key not in self._state.instances):
+                    children.pop()
+                if children:
+                    self._tokens.steps.append((current, Step.CONTINUE))
+                    return
 
 
 def find_element_instance(state: State, key: int) -> ElementInstance:

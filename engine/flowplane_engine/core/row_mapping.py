@@ -45,6 +45,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.arrived_flows, row.correlation_key = instance.arrived_flows, instance.correlation_key
     row.traceparent, row.business_id, row.tags = instance.traceparent, instance.business_id, instance.tags
     row.ends_after = instance.ends_after
+    row.listening = instance.listening
     if (loop := instance.loop) is not None:
         row.items, row.results, row.has_ended = loop.items, loop.results, loop.has_ended
     return [row, *(it for kept in instance.kept.values() for it in list_instance_rows(kept, instance.key))]
@@ -112,6 +113,8 @@ def build_instances(
             instance.business_id, instance.tags, instance.ends_after = row.business_id, row.tags, row.ends_after
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
+        if row.listening is not None:
+            instance.listening = row.listening
         instance.root.tree_size += instance.size
         if row.kept_in and parent is not None:
             kept[row.key] = instance

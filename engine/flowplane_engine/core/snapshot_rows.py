@@ -19,6 +19,7 @@ from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.attachment_rows import Attachment, AttachmentPiece
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.seal import NO_SEAL, Seal
 from flowplane_engine.core.start_keys import StartKeys
@@ -72,6 +73,7 @@ class InstanceRow(_Row):
     business_id: str = ""
     tags: tuple[str, ...] = ()
     ends_after: tuple[str, ...] = ()
+    listening: Listening | None = None
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

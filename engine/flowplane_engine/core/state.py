@@ -156,6 +156,8 @@ class State(WaitTables):
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
+            e.ListeningChanged: self._change_listening,
+            e.ListenersAdvanced: self._advance_listeners,
             e.CompensationStarted: self._start_compensation,
             **self._find_wait_appliers(),
             **self.attachments.appliers,
@@ -337,6 +339,17 @@ class State(WaitTables):
         loop = self.instances[event.key].loop
         assert loop is not None
         loop.has_ended = True
+
+    def _change_listening(self, event: e.ListeningChanged) -> None:
+        instance = self.instances[event.key]
+        before, instance.listening = instance.size, event.listening
+        instance.root.tree_size += instance.size - before
+
+    def _advance_listeners(self, event: e.ListenersAdvanced) -> None:
+        before = self.instances[event.key].listening
+        assert before is not None
+        after = replace(before, done=event.done, changes=before.changes | event.corrections)
+        self._change_listening(e.ListeningChanged(event.key, after))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         instance = self.instances[event.scope_key].take_kept(event.key)

@@ -8,10 +8,13 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.budgets import Budgets
+from flowplane_engine.core.cancelling import delay_end
 from flowplane_engine.core.chains import Chains
 from flowplane_engine.core.changes import VariableChanges
 from flowplane_engine.core.documents import NO_VARIABLES
@@ -23,6 +26,7 @@ from flowplane_engine.core.events import (
     IncidentRaised,
     IncidentReason,
     InstanceStarted,
+    ListeningChanged,
     RequestSent,
     Step,
     VariablesSet,
@@ -35,6 +39,8 @@ from flowplane_engine.feel import Context
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.instances import ElementInstance, Wait
+    from flowplane_engine.core.job_results import PendingChange
+    from flowplane_engine.core.listening import Listening
     from flowplane_engine.core.requests import PartitionRequest
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tracing import Tracer
@@ -74,6 +80,8 @@ class Tokens:
         self.released_keys: deque[tuple[str, str]] = deque()
         # The instances that a runtime instruction terminates before the next step.
         self.ending: list[ElementInstance] = []
+        # By the keys of their element instances.
+        self.pending_changes: WeakValueDictionary[int, PendingChange] = WeakValueDictionary()
         self.changes = VariableChanges(state)
         self.budgets = Budgets(state, self.raise_incident)
         self.chains = Chains(state, self.budgets)
@@ -170,7 +178,7 @@ class Tokens:
     def begin(self, process_instance: ElementInstance) -> None:
         """Run a new process instance from its none start event."""
         start = process_instance.element.start
-        if start is not None and start.outputs:
+        if start is not None and start.outputs and ListenerEvent.START not in process_instance.element.listeners:
             # Do this first, because event subprocesses may depend on variables that these mappings create.
             self.enter(process_instance, start)
         self.steps.append((process_instance, Step.BEGIN))
@@ -178,7 +186,9 @@ class Tokens:
     def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
         """Put a token at an element and queue its first step."""
         instance = self.place(parent, element, position)
-        completes_at_once = element.behavior is Behavior.PASS and not element.inputs and not element.has_conditions
+        completes_at_once = element.behavior is Behavior.PASS and not (
+            element.inputs or element.has_conditions or ListenerEvent.START in element.listeners
+        )
         self.steps.append((instance, Step.FINISH if completes_at_once else Step.BEGIN))
         return instance
 
@@ -220,10 +230,20 @@ class Tokens:
             if (root := self.ending.pop()).key in self.state.instances:
                 self.terminate(root)
 
-    def terminate(self, instance: ElementInstance, *, ends_scope: bool = False) -> None:
-        """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`."""
-        for descendant in reversed(list(instance.walk())):
-            self.leave(descendant, Exit.TERMINATED, ends_scope=ends_scope or descendant is not instance)
+    def terminate(self, instance: ElementInstance, *, ends_scope: bool = False, skips_listeners: bool = False) -> None:
+        """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`.
+
+        With listeners, some of them end later (`core.cancelling`).
+        """
+        for it in reversed(list(instance.walk())):
+            may_stay = it.child_count or it.element.listeners or it.rare_fields
+            if skips_listeners or not (may_stay and delay_end(self, it)):
+                self.leave(it, Exit.TERMINATED, ends_scope=ends_scope or it is not instance)
+
+    def listen(self, instance: ElementInstance, listening: Listening | None, step: Step) -> None:
+        """Begin or end a wait for listeners, and queue the next step."""
+        self.emit(ListeningChanged(instance.key, listening))
+        self.steps.append((instance, step))
 
     # Results --------------------------------------------------------------------------------------------------------
 

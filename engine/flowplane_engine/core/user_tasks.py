@@ -2,27 +2,29 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute, write_time
+from flowplane_engine.bpmn.job_kinds import ListenerEvent
+from flowplane_engine.core.cancelling import find_task
 from flowplane_engine.core.events import IncidentReason, JobHeadersChanged
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, require_format
+from flowplane_engine.core.instances import Incident
+from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.task_listeners import begin_change, check_attributes, check_unchanging, with_attributes
+from flowplane_engine.core.task_listeners import decode_headers as decode_headers
 from flowplane_engine.core.tokens import CannotContinue
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from flowplane_engine.core.instances import Job
+    from flowplane_engine.core.instances import ElementInstance, Job
+    from flowplane_engine.core.job_results import PendingChange
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
-
-# For one attribute that a client changes. Each change writes all headers to the log.
-MAX_ATTRIBUTE_LENGTH: Final = 20_000
-
-decode_headers = msgspec.json.Decoder(dict[str, str]).decode
 
 
 def prepare_headers(document: bytes, now: int) -> bytes:
@@ -44,21 +46,39 @@ def find_user_task(state: State, key: int) -> Job:
 
 
 def change_user_task(
-    tokens: Tokens, key: int, changes: Mapping[str, str], max_format: int, *, only_if_unassigned: bool
-) -> None:
-    """Set attributes of a user task; "" removes one. Raises `CommandRejected`."""
-    headers = decode_headers(find_user_task(tokens.state, key).headers)
+    tokens: Tokens, key: int, changes: Mapping[str, str], max_format: int, *, only_if_unassigned: bool, action: str
+) -> PendingChange | None:
+    """Set attributes of a user task, now or after its listeners; "" removes one. Raises `CommandRejected`."""
+    task = find_user_task(tokens.state, key)
+    check_unchanging(task)
+    headers = decode_headers(task.headers)
     assignee = read_attribute(headers, "assignee")
     # The same person may claim a task again, so that a retry succeeds.
     if only_if_unassigned and assignee not in (None, changes.get("assignee")):
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The user task {key} is already assigned to {assignee!r}.")
-    changed = {HEADER_PREFIX + name: text for name, text in changes.items()}
-    if any(len(text) > MAX_ATTRIBUTE_LENGTH for text in changed.values()):
-        reason = f"An attribute of a user task can have at most {MAX_ATTRIBUTE_LENGTH:,} characters."
-        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
-    if problem := find_problem(changed):
-        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"A user task's {problem}.")
-    updated = {name: text for name, text in (headers | changed).items() if text or name not in changed}
-    if updated != headers:
+    check_attributes(changes)
+    event, usual_action = ListenerEvent.UPDATING, "update"
+    if "assignee" in changes:
+        event = ListenerEvent.ASSIGNING
+        usual_action = "claim" if only_if_unassigned else "assign" if changes["assignee"] else "unassign"
+    if event in task.owner.element.listeners:
+        return begin_change(tokens, task, Listening(event, action=action or usual_action, changes=dict(changes)))
+    if (updated := with_attributes(headers, changes)) != headers:
         require_format(tokens, CONDITIONS_FORMAT, max_format)
         tokens.emit(JobHeadersChanged(key, msgspec.json.encode(updated)))
+    return None
+
+
+def propose_variables(
+    tokens: Tokens, instance: ElementInstance, variables: bytes, *, is_local: bool
+) -> PendingChange | None:
+    """Pass a client's variables to the listeners of a user task, if there are any. Raises `CommandRejected`."""
+    task = find_task(instance)
+    # The variables may be what an incident needs.
+    if task is None or (instance.listening and any(isinstance(wait, Incident) for wait in instance.waits)):
+        return None
+    check_unchanging(task)
+    if ListenerEvent.UPDATING not in instance.element.listeners:
+        return None
+    listening = Listening(ListenerEvent.UPDATING, action="update", variables=variables, is_local=is_local)
+    return begin_change(tokens, task, listening)

@@ -51,9 +51,9 @@ def read_resource(file):
     return read_models("model.bpmn", file)
 
 
-def process(*path, process_id="process", name=""):
+def process(*path, process_id="process", name="", **options):
     """Return a BPMN file with one process."""
-    return resource(definition(*path, process_id=process_id, name=name))
+    return resource(definition(*path, process_id=process_id, name=name, **options))
 
 
 def resource(*processes, extra=""):
@@ -63,9 +63,9 @@ def resource(*processes, extra=""):
     return f'<?xml version="1.0" encoding="UTF-8"?><definitions {NAMESPACES}>{content}</definitions>'.encode()
 
 
-def definition(*path, process_id="process", name="", executable=True):
+def definition(*path, process_id="process", name="", executable=True, **options):
     """Return one process for `resource`."""
-    return _scope("process", process_id, path, name=name or process_id, isExecutable=executable)
+    return _scope("process", process_id, path, name=name or process_id, isExecutable=executable, **options)
 
 
 # ---------------------------------------------------------------- flows
@@ -205,9 +205,10 @@ def event_subprocess(element_id, *path, **options):
     return _scope("subProcess", element_id, path, triggeredByEvent=True, **options)
 
 
-def ad_hoc(element_id, *path, active=None, results=None, result=None, until=None, extensions="", **options):
+def ad_hoc(element_id, *path, active=None, results=None, result=None, until=None, worker="", extensions="", **options):
     """Return an ad hoc subprocess; `active` gives the ids of the elements to activate."""
     extensions += tag("zeebe:adHoc", activeElementsCollection=active, outputCollection=results, outputElement=result)
+    extensions += tag("zeebe:taskDefinition", type=worker) if worker else ""
     last = [] if until is None else [[Part("", tag("completionCondition", escape(until)))]]
     return _scope("adHocSubProcess", element_id, (*path, *last), extensions=extensions, **options)
 
@@ -223,21 +224,21 @@ def loop(items, item=None, results=None, result=None, sequential=False, until=No
 # ---------------------------------------------------------------- gateways
 
 
-def exclusive(element_id, default=None):
+def exclusive(element_id, default=None, **options):
     """Return a gateway; `default` is the id of a flow."""
-    return element("exclusiveGateway", element_id, default=default)
+    return element("exclusiveGateway", element_id, default=default, **options)
 
 
-def inclusive(element_id, default=None):
-    return element("inclusiveGateway", element_id, default=default)
+def inclusive(element_id, default=None, **options):
+    return element("inclusiveGateway", element_id, default=default, **options)
 
 
-def parallel(element_id):
-    return element("parallelGateway", element_id)
+def parallel(element_id, **options):
+    return element("parallelGateway", element_id, **options)
 
 
-def event_gateway(element_id):
-    return element("eventBasedGateway", element_id)
+def event_gateway(element_id, **options):
+    return element("eventBasedGateway", element_id, **options)
 
 
 # ---------------------------------------------------------------- XML
@@ -247,7 +248,8 @@ def element(kind, element_id, event=None, content="", **options):
     """Return an element of any kind.
 
     `inputs` and `outputs` map variables to expressions, `headers` goes to workers, `loop` is made by `loop`,
-    `undoes` marks a compensation handler, `extensions` is XML; whatever else is an attribute.
+    `undoes` marks a compensation handler, `extensions` is XML, `listeners` maps event types to job types with
+    spaces between them; whatever else is an attribute.
     """
     mappings = "".join(
         tag(f"zeebe:{direction}", source=source, target=target)
@@ -255,7 +257,7 @@ def element(kind, element_id, event=None, content="", **options):
         for target, source in options.pop(f"{direction}s", {}).items()
     )
     headers = "".join(tag("zeebe:header", key=key, value=value) for key, value in options.pop("headers", {}).items())
-    extensions = options.pop("extensions", "")
+    extensions = options.pop("extensions", "") + _write_listeners(options.pop("listeners", {}))
     extensions += tag("zeebe:ioMapping", mappings) if mappings else ""
     extensions += tag("zeebe:taskHeaders", headers) if headers else ""
     repeated = options.pop("loop", "")
@@ -263,6 +265,14 @@ def element(kind, element_id, event=None, content="", **options):
         options["isForCompensation"] = True
     inner = extension(extensions) + content + (event.xml if event else "") + repeated
     return Part(element_id, tag(kind, inner, id=element_id, **options), dict(event.definitions) if event else {})
+
+
+def _write_listeners(listeners):
+    xml = ""
+    for event, types in listeners.items():
+        kind = "zeebe:taskListener" if event.endswith("ing") else "zeebe:executionListener"
+        xml += tag(f"{kind}s", "".join(tag(kind, eventType=event, type=it) for it in types.split(" ")))
+    return xml
 
 
 def extension(xml):

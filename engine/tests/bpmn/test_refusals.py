@@ -63,9 +63,6 @@ def test_two_start_events_cannot_have_the_same_condition():
     assert problems(file) == ["The start event 'b' has the same condition as 'a'."]
 
 
-LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", eventType="start", type="log"))
-
-
 @pytest.mark.parametrize(
     ("part", "problem"),
     [
@@ -74,8 +71,8 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         (ad_hoc("x", start("s"), task("a")), "The start event 's' cannot be in an ad hoc subprocess."),
         (ad_hoc("x", task("a"), end("e")), "The end event 'e' cannot be in an ad hoc subprocess."),
         (
-            ad_hoc("x", task("a"), extensions=tag("zeebe:taskDefinition", type="agent")),
-            "The ad hoc subprocess 'x' is implemented by a job worker, which is not supported yet.",
+            ad_hoc("x", task("a"), worker="agent", until="=true"),
+            "The ad hoc subprocess 'x' has a job worker, so it cannot have active elements or a completion condition.",
         ),
         (
             ad_hoc("x", task("a"), ordering="Sequential"),
@@ -95,7 +92,6 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
             task("x", loop=tag("standardLoopCharacteristics")),
             "The task 'x' repeats as a standard loop, which is not supported yet: use multi-instance instead.",
         ),
-        (task("x", extensions=LISTENERS), "The task 'x' has execution listeners, which are not supported yet."),
         (
             task("x", completionQuantity=2),
             "The task 'x' has '2' as its completionQuantity; only '1' is supported yet.",

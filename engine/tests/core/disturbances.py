@@ -1,9 +1,10 @@
 """Random commands for running instances."""
 
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.instances import (
     ConditionSubscription,
@@ -12,6 +13,7 @@ from flowplane_engine.core.instances import (
     MessageSubscription,
     SignalSubscription,
 )
+from flowplane_engine.core.job_results import JobResult
 from flowplane_engine.core.modification import Activation, Modification
 from tests.core.random_models import CALLED
 
@@ -33,13 +35,13 @@ def disturb(scenario, random, wait):
             scenario.do(engine.migrate_instance, scenario.root(wait.owner).key, deployed.model.key, {})
         case "variables":
             variables = b'{"own":2,"new":%d}' % random.randrange(2, 7)
-            scenario.do(engine.set_variables, wait.owner.key, variables, is_local=random.random() < 0.5)
+            set_variables(scenario, wait.owner, variables, is_local=random.random() < 0.5)
         case "improvise" if subprocesses := find_ad_hoc_subprocesses(scenario):
             improvise(scenario, random, random.choice(subprocesses))
         case "pause":
             process_id = wait.owner.element.process.id
             scenario.do(engine.pause_process, process_id)
-            scenario.do(engine.set_variables, wait.owner.key, b'{"new":%d}' % random.randrange(2, 7))
+            set_variables(scenario, wait.owner, b'{"new":%d}' % random.randrange(2, 7))
             if wait.key in engine.state.waits and not isinstance(wait, Job):
                 react(scenario, random, wait)
             scenario.wait(1)
@@ -56,10 +58,33 @@ def disturb(scenario, random, wait):
     return False
 
 
+def set_variables(scenario, instance, variables, **options):
+    """A user task refuses them while its listeners run."""
+    with suppress(CommandRejected) if instance.listening else nullcontext():
+        scenario.do(scenario.engine.set_variables, instance.key, variables, **options)
+
+
+def is_workable(job):
+    return not job.is_blocked and bool(job.kind or not job.owner.listening)
+
+
+def decide(random, job):
+    """Return a result that the job allows."""
+    if job.kind is JobKind.TASK_LISTENER:
+        may_deny = job.listener_event not in (ListenerEvent.CREATING, ListenerEvent.CANCELING)
+        return random.choice([JobResult(), JobResult(corrections={"priority": "7"}), JobResult(is_denied=may_deny)])
+    elements = choose_elements(random, job.owner)
+    return JobResult(elements=elements, is_fulfilled=not elements, cancels_remaining=random.random() < 0.3)
+
+
+def choose_elements(random, subprocess):
+    firsts = [it.id for it in subprocess.element.ad_hoc.elements.values() if not it.incoming]
+    return [(it, b'{"new":4}') for it in random.choices(firsts, k=random.randrange(3))]
+
+
 def improvise(scenario, random, subprocess):
     """Activate elements of an ad hoc subprocess; that is refused unless it is running."""
-    firsts = [it.id for it in subprocess.element.ad_hoc.elements.values() if not it.incoming]
-    elements = [(it, b'{"new":4}') for it in random.choices(firsts, k=random.randrange(3))]
+    elements = choose_elements(random, subprocess)
     with suppress(CommandRejected):
         activate = scenario.engine.activate_ad_hoc_elements
         scenario.do(activate, subprocess.key, elements, cancels_remaining=random.random() < 0.3)
@@ -87,14 +112,18 @@ def react(scenario, random, wait):
         case SignalSubscription():
             scenario.signal(wait.name, {"alarm": 1})
         case ConditionSubscription():
-            scenario.do(engine.set_variables, wait.owner.key, b'{"open":true,"new":7}', is_local=True)
-        case Job(is_blocked=False):
+            set_variables(scenario, wait.owner, b'{"open":true,"new":7}', is_local=True)
+        case Job() if is_workable(wait):
             scenario.take("work", 100)
             match random.randrange(6):
                 case 0 if wait.is_active:
                     scenario.do(engine.fail_job, wait.key, random.randrange(2), random.choice([0, 1000]), "broken")
-                case 1:
+                case 1 if not wait.listener_event:
                     scenario.do(engine.throw_error, wait.key, random.choice(["E", "other"]))
+                case 2 if wait.key in engine.state.user_tasks:
+                    scenario.do(engine.change_user_task, wait.key, {random.choice(["assignee", "priority"]): "9"})
+                case _ if wait.kind in (JobKind.TASK_LISTENER, JobKind.AD_HOC_SUB_PROCESS):
+                    scenario.do(engine.complete_job, wait.key, b"{}", decide(random, wait))
                 case _:
                     scenario.do(engine.complete_job, wait.key, b'{"done":true}')
 

@@ -30,6 +30,7 @@ from tests.bpmn.build import (
     terminate,
     throw,
     timer,
+    user_task,
     when,
 )
 
@@ -37,7 +38,8 @@ VARIABLES = {"key": "k-1", "yes": True, "no": False, "many": [1, 2, 3]}
 CALLED = process(start(), service_task("ask", "work"), catch("rest", timer("PT3S")), end(), process_id="called")
 BASIC_RULES = ("task", "wait", "fork", "choice", "selection", "scope", "repetition", "called_process", "improvised")
 INTERRUPTING_RULES = ("guarded", "interruptible", "race", "undone", "terminated", "failing", "escalated", "cut_short")
-ALL_RULES = (*BASIC_RULES, *INTERRUPTING_RULES)
+ALL_RULES = (*BASIC_RULES, *INTERRUPTING_RULES, "delegated")
+TASK_EVENTS = ("creating", "assigning", "updating", "completing", "canceling")
 
 
 class RandomModel:
@@ -54,21 +56,28 @@ class RandomModel:
         self.factor = 1
         self.side_paths = []
         self.count = 0
+        self.listening_share = random.choice([0, 0.3, 0.7])
 
     def draw(self, depth):
         """Return a whole process."""
-        return process(*self.scope_content(depth))
+        return process(*self.scope_content(depth), **self.listen("start", "end", "cancel"))
 
     def scope_content(self, depth, *ends):
         """Return what a process or subprocess holds; `ends` takes the place of its end event."""
         outer, self.side_paths = self.side_paths, []
-        path = [start(self.name("start")), *self.parts(depth), *(ends or [end(self.name("end"))])]
+        path = [start(self.name("start"), **self.listen("end")), *self.parts(depth), *(ends or [end(self.name("end"))])]
         content, self.side_paths = [*path, *self.side_paths], outer
         return content
 
     def name(self, kind):
         self.count += 1
         return f"{kind}-{self.count}"
+
+    def listen(self, *events):
+        """Return the options that give an element listeners for some of these events."""
+        chosen = {it: self.random.randint(1, 2) for it in events if self.random.random() < self.listening_share}
+        self.jobs += self.factor * sum(n for it, n in chosen.items() if it not in ("updating", "canceling", "cancel"))
+        return {"listeners": {it: " ".join(["work", '="work"'][:count]) for it, count in chosen.items()}}
 
     def parts(self, depth):
         """Return one to three things that happen one after the other."""
@@ -84,19 +93,25 @@ class RandomModel:
 
     def task(self, depth):
         if self.random.random() < 0.2:
-            return [task(self.name("pass"))]
+            return [task(self.name("pass"), **self.listen("start", "end"))]
         self.jobs += self.factor
-        return [service_task(self.name("task"), "work")]
+        return [self.activity(self.name("task"))]
+
+    def activity(self, name, **options):
+        if self.random.random() < self.listening_share:
+            options |= self.listen("start", "end", *TASK_EVENTS)
+            return user_task(name, native=True, assignment={"assignee": "ada"}, **options)
+        return service_task(name, "work", **options, **self.listen("start", "end"))
 
     def wait(self, depth):
         kind = self.random.randrange(5)
         if kind == 0:
             return [receive_task(self.name("receive"), message("news", "=key"))]
         event = [timer("PT2S"), message("news", "=key"), signal("alarm"), condition("=open")][kind - 1]
-        return [catch(self.name("wait"), event)]
+        return [catch(self.name("wait"), event, **self.listen("start", "end"))]
 
     def fork(self, depth):
-        fork, join = parallel(self.name("fork")), parallel(self.name("join"))
+        fork, join = parallel(self.name("fork")), parallel(self.name("join"), **self.listen("start"))
         main = self.parts(depth)
         self.side_paths.append([fork.id, *self.parts(depth), join.id])
         return [fork, *main, join]
@@ -112,7 +127,7 @@ class RandomModel:
 
     def selection(self, depth):
         """Take two of three ways."""
-        choice, merge = inclusive(self.name("select")), inclusive(self.name("gather"))
+        choice, merge = inclusive(self.name("select")), inclusive(self.name("gather"), **self.listen("start"))
         main = self.parts(depth)
         self.side_paths.append([choice.id, when("=count(many) = 3"), *self.parts(depth), merge.id])
         self.side_paths.append([choice.id, when("=no"), *self.counted(False, depth), merge.id])
@@ -127,18 +142,22 @@ class RandomModel:
 
     def scope(self, depth):
         inputs = self.random.choice([{}, {"own": "=key"}])
-        return [subprocess(self.name("scope"), *self.scope_content(depth), inputs=inputs)]
+        return [
+            subprocess(self.name("scope"), *self.scope_content(depth), inputs=inputs, **self.listen("start", "end"))
+        ]
 
     def repetition(self, depth):
         repeated = loop("=many", item="item", results="all", result="=item", sequential=self.random.random() < 0.5)
+        listeners = self.listen("beforeAll")["listeners"]
         self.factor *= 3
-        scope = subprocess(self.name("repeat"), *self.scope_content(depth), loop=repeated)
+        listeners |= self.listen("start", "end")["listeners"]
+        scope = subprocess(self.name("repeat"), *self.scope_content(depth), loop=repeated, listeners=listeners)
         self.factor //= 3
         return [scope]
 
     def called_process(self, depth):
         self.jobs += self.factor
-        return [call(self.name("call"), "called")]
+        return [call(self.name("call"), "called", **self.listen("start", "end"))]
 
     def improvised(self, depth, *others, **options):
         """Run the first flow of an ad hoc subprocess once or twice, and the others up to twice."""
@@ -152,7 +171,8 @@ class RandomModel:
             chosen += [flows[-1][0].id] * times
         content, self.side_paths, self.factor = [*flows, *self.side_paths, *others], outer, factor
         options |= self.random.choice([{}, {"results": "outcomes", "result": "=outcome"}])
-        return [ad_hoc(self.name("improvise"), *content, active=f"={json.dumps(chosen)}", **options)]
+        active = None if "worker" in options else f"={json.dumps(chosen)}"
+        return [ad_hoc(self.name("improvise"), *content, active=active, **options, **self.listen("start", "end"))]
 
     # What interrupts: in a subprocess of its own, so that no join waits for a token that is gone ---------------------
 
@@ -167,13 +187,14 @@ class RandomModel:
         activity = self.name("guarded")
         repeated = self.random.choice(["", loop("=many", until="=loopCounter > 1")])
         if self.random.random() < 0.5:
-            inner = service_task(activity, "work", loop=repeated)
+            inner = self.activity(activity, loop=repeated)
         else:
             inner = subprocess(activity, *self.scope_content(depth))
         path = [start(self.name("start")), inner, end(self.name("end"))]
         for event, interrupting in self.random_events():
             reaction = service_task(self.name("react"), "work")
-            path.append([boundary(self.name("event"), activity, event, interrupting), reaction, end(self.name("end"))])
+            first = boundary(self.name("event"), activity, event, interrupting, **self.listen("end"))
+            path.append([first, reaction, end(self.name("end"))])
         return [subprocess(self.name("scope"), *path)]
 
     def interruptible(self, depth):
@@ -184,7 +205,8 @@ class RandomModel:
         for event, interrupting in self.random_events():
             first = start(self.name("start"), event, interrupting)
             reaction = service_task(self.name("react"), "work")
-            content.append([event_subprocess(self.name("events"), first, reaction, end(self.name("end")))])
+            path = first, reaction, end(self.name("end"))
+            content.append([event_subprocess(self.name("events"), *path, **self.listen("start", "end"))])
         return content
 
     def cut_short(self, depth):
@@ -192,18 +214,21 @@ class RandomModel:
         cancels = self.random.random() < 0.5
         return self.improvised(depth, *self.event_subprocesses(), until=until, cancelRemainingInstances=cancels)
 
+    def delegated(self, depth):
+        return self.improvised(depth, *self.event_subprocesses(), worker="work")
+
     def race(self, depth):
         gateway, merge = event_gateway(self.name("race")), exclusive(self.name("merge"))
         late = catch(self.name("late"), self.random.choice([timer("PT2S"), condition("=new > 3")]))
         self.side_paths.append([gateway.id, late, *self.parts(depth), merge.id])
-        return [gateway, catch(self.name("early"), message("news", "=key")), merge]
+        return [gateway, catch(self.name("early"), message("news", "=key"), **self.listen("start", "end")), merge]
 
     def undone(self, depth):
         parts = []
         for _ in range(2):
-            activity, handler = self.name("done"), service_task(self.name("undo"), "work", undoes=True)
+            activity, handler = self.name("done"), self.activity(self.name("undo"), undoes=True)
             repeated = self.random.choice(["", loop("=many")])
-            parts += [service_task(activity, "work", loop=repeated)]
+            parts += [self.activity(activity, loop=repeated)]
             self.side_paths += [[handler], [boundary(self.name("undoing"), activity, compensation(), undo=handler.id)]]
         return [*parts, throw(self.name("regret"), compensation())]
 

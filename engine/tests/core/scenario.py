@@ -3,10 +3,12 @@
 import json
 from math import inf
 
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
+from flowplane_engine.core.job_results import JobResult
 from flowplane_engine.core.modification import Activation, Modification
 
 NOON = 1_800_000_000_000
@@ -72,12 +74,18 @@ class Scenario:
         """Activate jobs as a worker does."""
         return self.do(self.engine.activate_jobs, job_type, limit, 60_000)
 
-    def complete(self, job_type, variables=None):
+    def complete(self, job_type, variables=None, **result):
         """Complete one job and return the variables that its worker received."""
         (job,) = self.take(job_type)
         received = self.job_variables(job)
-        self.do(self.engine.complete_job, job.key, json.dumps(variables or {}).encode())
+        self.do(self.engine.complete_job, job.key, json.dumps(variables or {}).encode(), JobResult(**result))
         return received
+
+    def work(self, *job_types):
+        """Complete jobs, of which each must be the only one that waits for a worker."""
+        for job_type in job_types:
+            assert [it for it in self.jobs() if it != NATIVE_USER_TASK_TYPE] == [job_type]
+            self.complete(job_type)
 
     def job_variables(self, job):
         """Return the variables that a job's worker receives."""
@@ -142,6 +150,11 @@ class Scenario:
         # A step of the parent starts it, as with a start event, and that step may be blocked.
         step = Step.CONTINUE if instance.is_compensating else Step.BEGIN
         if instance.parent and any(getattr(wait, "step", None) is step for wait in instance.parent.waits):
+            is_runnable = False
+        if instance.listening and not instance.listening.event:
+            # It has interrupted something whose listeners still run.
+            return any(it.is_cancelled for it in instance.parent.children)
+        if instance.parent and instance.parent.listening and not instance.parent.is_cancelled:
             is_runnable = False
         if instance.element.behavior is Behavior.AD_HOC and instance.loop and not instance.loop.has_ended:
             # It waits for a client to activate an element.

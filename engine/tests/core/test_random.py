@@ -13,7 +13,8 @@ from flowplane_engine.core.instances import (
     MessageSubscription,
     SignalSubscription,
 )
-from tests.core.disturbances import disturb, find_ad_hoc_subprocesses
+from flowplane_engine.core.job_results import JobResult
+from tests.core.disturbances import disturb, find_ad_hoc_subprocesses, is_workable
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
 from tests.seeds import seeds
@@ -30,8 +31,8 @@ def start_scenario(model):
 def run_to_completion(scenario):
     """Do what workers, senders, operators and time would do; return the number of jobs."""
     jobs = 0
-    for _ in range(300):
-        if not scenario.active():
+    for _ in range(3000):
+        if not scenario.active() and not scenario.all_jobs():
             return jobs
         for idle in find_ad_hoc_subprocesses(scenario):
             if not idle.child_count and idle.element.ad_hoc.completion_condition:
@@ -45,8 +46,8 @@ def run_to_completion(scenario):
             match wait:
                 case Incident():
                     scenario.do(scenario.engine.resolve_incident, wait.key)
-                case Job() if not wait.is_blocked:
-                    scenario.do(scenario.engine.complete_job, wait.key)
+                case Job() if is_workable(wait):
+                    scenario.do(scenario.engine.complete_job, wait.key, b"{}", JobResult(is_fulfilled=True))
                     jobs += 1
                 case MessageSubscription(name="news"):
                     scenario.publish("news", "k-1")
@@ -83,6 +84,10 @@ def test_a_disturbed_instance_still_ends(seed):
         for instance in list(scenario.engine.state.instances.values()):
             if instance.parent is None and instance.key not in scenario.engine.state.processes:
                 scenario.do(scenario.engine.cancel_instance, instance.key)
+        while jobs := [it for it in scenario.all_jobs() if it.listener_event.name.startswith("CANCEL")]:
+            for incident in scenario.incidents():
+                scenario.do(scenario.engine.resolve_incident, incident.key)
+            scenario.do(scenario.engine.complete_job, jobs[0].key)
     else:
         run_to_completion(scenario)
     assert not scenario.active()

@@ -72,7 +72,7 @@ class Builtin(NamedTuple):
 FUNCTIONS: dict[str, list[Builtin]] = {}
 """The signatures of each built-in function."""
 
-_SIGNATURE = re.compile(r"(?P<name>[a-z0-9 ]+)\((?P<parameters>.*)\)")
+_SIGNATURE = re.compile(r"(?P<name>[a-zA-Z0-9 ]+)\((?P<parameters>.*)\)")
 _PARAMETER = re.compile(r"(?P<repeated>\.\.\.)?(?P<name>[\w ]+)(?P<optional>\?)?: (?P<types>[\w |]+)")
 
 
